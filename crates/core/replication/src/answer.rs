@@ -10,21 +10,21 @@ use crate::producers::{OPEN_TRANSACTIONS_MAX, Verdict};
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProduceOutcome {
-    /// It is committed, at the topic's durability.
+    /// The batch is committed, at the topic's durability.
     Appended {
         base_offset: Offset,
         records: u32,
         term: Term,
     },
-    /// Written earlier, at `base_offset`.
+    /// The batch is a retry of one that was written earlier, at `base_offset`.
     Duplicate { base_offset: Offset },
     /// Rejected and not written.
     Refused(ProduceRefusal),
-    /// This replica does not lead: it was certainly not written.
+    /// This replica is not the leader, so the batch was certainly not written.
     NotLeader { leader: Option<ReplicaId> },
-    /// This replica leads but cannot reach a quorum: certainly not written.
+    /// This replica leads but cannot reach a quorum. The batch was certainly not written.
     NoQuorum,
-    /// It may or may not have been written: leadership was lost, or the group has stopped, in between.
+    /// The batch may or may not have been written: leadership was lost or the group stopped while it was in flight.
     Unknown,
 }
 
@@ -50,7 +50,7 @@ pub enum ProduceRefusal {
         expected: i32,
         found: i32,
     },
-    /// The batch begins like one of an earlier transaction.
+    /// The batch starts at a sequence number that the producer used in an earlier transaction.
     #[error(
         "producer {producer} has used sequence {found} in an earlier transaction; abort this one, and begin another in a new epoch"
     )]
@@ -83,11 +83,14 @@ pub trait AnswerSink: Send + Sync + 'static {
     fn answer(&self, tag: u64, outcome: ProduceOutcome);
 }
 
-/// The expected sequence that tells [`ProduceRefusal::SequenceReused`] from a gap. Replicas of 0.3.0 reject an unknown kind.
+/// Stored as the expected sequence of kind 2, to distinguish [`ProduceRefusal::SequenceReused`] from a sequence gap.
+/// The refusal has no kind of its own because replicas of version 0.3.0 reject unknown kinds.
 const REUSED: i32 = -1;
 
-/// The payload of an answer entry: `u8 kind`, then `u64 offset` (1), `u64 producer, i32 expected, i32 found` (2–4), or
-/// `u64 expected, u64 actual` (5). Kinds 6–8 are like 2–4, with zeros after the producer.
+/// Encodes the payload of an answer entry, which takes the place of a duplicate or refused batch in the log.
+///
+/// The payload is a `u8 kind`, then `u64 offset` (kind 1), `u64 producer, i32 expected, i32 found` (kinds 2–4), or
+/// `u64 expected, u64 actual` (kind 5). Kinds 6–8 are like 2–4, with zeros after the producer.
 pub(crate) fn encode(verdict: &Verdict) -> Bytes {
     let mut bytes = BytesMut::new();
     match verdict {

@@ -10,8 +10,8 @@ use model::{Offset, SpaceDebt};
 /// A pure state machine beside a partition's records. A partition gets one at its first command, and from then on the
 /// machine sees every committed batch, command and log start, in log order, on every replica.
 pub trait AttachedMachine: Any + Send + Sync {
-    /// A batch of records or a marker was committed. `stable` is its offsets, or while a transaction is open, an empty
-    /// range at the last stable offset.
+    /// Applies a committed record batch or transaction marker. `stable` is the batch's offset range or, while a
+    /// transaction is open, an empty range at the last stable offset.
     fn batch(&mut self, header: &BatchHeader, stable: Range<Offset>);
 
     /// Applies a command, which is never empty, and returns its result. Must not panic on any input.
@@ -25,12 +25,14 @@ pub trait AttachedMachine: Any + Send + Sync {
     /// high watermark, and may be below an earlier one.
     fn log_start(&mut self, wanted: Offset) -> Offset;
 
-    /// The disk space that its messages still need. Called after each round of applying, so it must be cheap.
+    /// The disk space that the machine's messages still need. Called after each pass over newly committed entries, so
+    /// it must be cheap.
     fn debt(&self) -> SpaceDebt {
         SpaceDebt::default()
     }
 
-    /// Captures the state while applying is paused, so it must be cheap. The result encodes it on a blocking thread.
+    /// Captures the state while applying is paused, so it must be cheap. The returned closure encodes the state, and
+    /// runs on a blocking thread.
     fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send>;
 
     /// Replaces the whole state. Fails on malformed bytes.
@@ -44,7 +46,8 @@ pub(crate) fn make<M: AttachedMachine + Default>() -> Result<Box<dyn AttachedMac
     Ok(Box::new(M::default()))
 }
 
-/// The factory of a process without attached machines. Skipping a command would diverge from the other replicas.
+/// The factory for a process that has no attached machine. It always fails, because a replica that skipped a command
+/// would diverge from the others.
 pub(crate) fn refuse() -> Result<Box<dyn AttachedMachine>, String> {
     Err("this process has no state machine for the commands of a partition".to_owned())
 }

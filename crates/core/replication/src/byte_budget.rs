@@ -12,11 +12,12 @@ pub struct ByteBudget {
     bytes_max: u64,
 }
 
-/// Returns its bytes to the budget on drop. `None` means a closed semaphore, which never happens.
+/// Bytes taken from a [`ByteBudget`], which are returned on drop. `None` holds no bytes; a budget would return it only
+/// if its semaphore were closed, which never happens.
 pub type ByteShare = Option<OwnedSemaphorePermit>;
 
 impl ByteBudget {
-    /// A request above `bytes_max` takes the whole budget, so it is granted alone.
+    /// Creates a budget of `bytes_max` bytes. A larger request takes the whole budget, so it is granted alone.
     pub fn new(bytes_max: u64) -> Self {
         let permits = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         Self {
@@ -25,7 +26,7 @@ impl ByteBudget {
         }
     }
 
-    /// Waits for `bytes`.
+    /// Waits until `bytes` are free, and takes them.
     pub async fn take(&self, bytes: u64) -> ByteShare {
         match self.try_take(bytes) {
             Some(share) => share,
@@ -48,7 +49,7 @@ impl ByteBudget {
         self.bytes_max.saturating_sub(free)
     }
 
-    /// The limit.
+    /// The most bytes that can be held at a time.
     pub fn bytes_max(&self) -> u64 {
         self.bytes_max
     }

@@ -1,4 +1,4 @@
-//! Tells a reader which of its partitions have changed, at no cost for the others.
+//! Reports to a reader which of its partitions have changed. Unchanged partitions cost nothing.
 
 use std::mem;
 use std::sync::{Arc, Weak};
@@ -17,7 +17,7 @@ pub struct ChangedPartitions {
     added: Notify,
 }
 
-/// Fires once, unless it is dropped. It does not keep its group open.
+/// A watch on one partition. It fires at most once, dropping it cancels it, and it does not keep its group open.
 pub struct ChangeWatch {
     changed: Arc<ChangedPartitions>,
     key: u64,
@@ -28,8 +28,9 @@ pub struct ChangeWatch {
 pub(crate) struct ChangeWatches(Mutex<Vec<Weak<ChangeWatch>>>);
 
 impl ChangedPartitions {
-    /// Reports `key` as soon as the group's ends differ from `known`, its leadership changes, or it does not serve, which
-    /// for a reader that `is_near` a current follower does. New records are reported before their producer is answered.
+    /// Reports `key` as soon as the group's ends differ from `known`, its leadership changes, or this replica cannot
+    /// serve the reader. A leader serves any reader; a current follower serves only one that `is_near`. New records are
+    /// reported before their producer is answered.
     pub fn watch(
         self: &Arc<Self>,
         group: &LogGroup,
@@ -48,12 +49,12 @@ impl ChangedPartitions {
         watch
     }
 
-    /// The keys since the last call; one may be repeated.
+    /// Takes the keys that have fired since the last call. A key may appear more than once.
     pub fn take(&self) -> Vec<u64> {
         mem::take(&mut self.keys.lock())
     }
 
-    /// Resolves after a key was added, which may have been taken since.
+    /// Resolves after a key has fired. The key may already have been taken by then.
     pub fn added(&self) -> Notified<'_> {
         self.added.notified()
     }

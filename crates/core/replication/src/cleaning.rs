@@ -1,4 +1,4 @@
-//! What the replicas of a compacted partition agree on: how far to clean, and which tombstones may go. No I/O.
+//! The replicated compaction state of a partition: how far to clean, and which tombstones may be removed. No I/O.
 //!
 //! ```text
 //! order   u64 target, u64 barrier, i64 barrier time, u64 horizon      the payload of a `Clean` entry
@@ -8,28 +8,30 @@
 use bytes::{Buf, BufMut, BytesMut};
 use model::{Offset, Timestamp};
 
-/// A leader's order to every replica. Offsets only advance, so the default changes nothing.
+/// A leader's order to every replica to compact. Its offsets only ever advance the state, so the default order moves
+/// none of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CleaningOrder {
-    /// The end of the offsets to settle: a batch's boundary, or [`CleaningOrder::EVERYTHING`].
+    /// The offset up to which replicas must clean (exclusive): a batch boundary, or [`CleaningOrder::EVERYTHING`].
     pub target: Offset,
-    /// A replica serves nothing below it until it has settled that far, so readers get no value that is deleted there.
+    /// A replica serves no read below this offset until it has cleaned up to it. So readers never get a value that a
+    /// tombstone below the barrier has deleted.
     pub barrier: Offset,
     /// When the barrier was set.
     pub barrier_time: Timestamp,
-    /// Tombstones below it are removed. An earlier barrier.
+    /// Tombstones below this offset are removed. The horizon is always an earlier barrier.
     pub horizon: Offset,
 }
 
 /// The orders that a replica has applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CleaningState {
-    /// The furthest of each offset.
+    /// All orders merged: the highest target, barrier and horizon.
     pub order: CleaningOrder,
-    /// The last target that covered all records before its entry. That entry begins a segment on every replica, so all
-    /// earlier ones can be deleted.
+    /// The last target that covered all records before its order's entry. Such an entry begins a segment on every
+    /// replica, so all earlier segments can be deleted.
     pub boundary: Offset,
-    /// How many orders there were.
+    /// The number of orders applied so far.
     pub number: u64,
 }
 
@@ -57,7 +59,7 @@ impl CleaningOrder {
 }
 
 impl CleaningState {
-    /// Keeps `horizon <= barrier <= target <= high_watermark`.
+    /// Merges an order into the state, and keeps `horizon <= barrier <= target <= high_watermark`.
     pub(crate) fn apply(&mut self, new: CleaningOrder, high_watermark: Offset) {
         let order = &mut self.order;
         order.target = order

@@ -1,7 +1,8 @@
-//! Runs the tasks on the path of a batch, of all groups of one core, inside one tokio task.
+//! A small executor that runs the write-path tasks of all groups of one core inside a single tokio task.
 //!
-//! tokio makes a system call for each task that another thread wakes; here only the first one wakes the core. And the
-//! tasks that a task wakes run next, so a batch passes through its group while that is in the processor's cache.
+//! tokio makes a system call for each task that another thread wakes; here only the first wake-up makes one. Also, a
+//! task woken by the running task runs next, so a batch passes through its group while the group's data is still in the
+//! CPU cache.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -26,14 +27,14 @@ use crate::process;
 /// The core's sockets and timers get their turn after this many polls.
 const POLLS_AT_ONCE: usize = 128;
 
-/// The queue whose tasks a thread polls, and the tasks that those have woken.
+/// The queue whose tasks this thread is polling, and the tasks that they have woken, which run next.
 type RunningQueue = (Arc<RunQueue>, VecDeque<Arc<CoreTask>>);
 
 thread_local! {
     static RUNNING: RefCell<Option<RunningQueue>> = const { RefCell::new(None) };
 }
 
-/// Spawns tasks on one core. After it is dropped, the tokio task ends with the last of them.
+/// Spawns tasks on one core. After this handle is dropped, the tokio task ends when the last spawned task does.
 pub(crate) struct CoreTasks(Arc<RunQueue>);
 
 #[derive(Default)]
@@ -41,7 +42,7 @@ struct RunQueue(Mutex<RunQueueState>);
 
 #[derive(Default)]
 struct RunQueueState {
-    /// By number, so that a simulation drops them in the same order each time.
+    /// Ordered by task number, so that a simulation drops the tasks in the same order each time.
     unfinished: BTreeMap<u64, Arc<CoreTask>>,
     last_number: u64,
     woken: VecDeque<Arc<CoreTask>>,
@@ -57,10 +58,11 @@ struct CoreTask {
     future: Mutex<Option<BoxFuture<'static, ()>>>,
 }
 
-/// Drops the remaining tasks when the runtime drops it.
+/// Polls the tasks of a queue. Drops the unfinished ones when the runtime drops it.
 struct TaskRunner(Arc<RunQueue>);
 
-/// Spawns a task beside the calling one, which may be a tokio task. See [`CoreTasks::spawn`].
+/// Spawns a task on the caller's [`CoreTasks`], or on tokio if the caller is a plain tokio task. See
+/// [`CoreTasks::spawn`].
 pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
     future: F,
 ) -> oneshot::Receiver<F::Output> {
@@ -85,7 +87,8 @@ impl CoreTasks {
         Self(queue)
     }
 
-    /// The task runs on if the receiver is dropped. That fails if the task panics or the core stops.
+    /// Spawns a task and returns a receiver for its output. Dropping the receiver does not cancel the task. The
+    /// receiver fails if the task panics or the core stops.
     pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
         &self,
         future: F,
@@ -172,7 +175,8 @@ impl Wake for CoreTask {
 }
 
 impl TaskRunner {
-    /// Ready with true if it must yield, and with false at its end.
+    /// Polls up to `POLLS_AT_ONCE` tasks. Returns `Ready(true)` if the runner must yield and then poll again, and
+    /// `Ready(false)` if it has finished for good.
     fn poll_some(&self, context: &Context<'_>) -> Poll<bool> {
         let queue = &self.0;
         queue.0.lock().sleeping = None;
@@ -185,7 +189,7 @@ impl TaskRunner {
             task.poll();
         }
         let mut state = queue.0.lock();
-        // Behind the others, or a busy group would starve them.
+        // The remaining locally woken tasks go to the back of the queue, or a busy group would starve the others.
         state
             .woken
             .extend(RUNNING.take().into_iter().flat_map(|(_, next)| next));
@@ -202,7 +206,7 @@ impl TaskRunner {
 
 impl CoreTask {
     fn poll(self: Arc<Self>) {
-        // A swap, to see what a waker wrote that found the flag set.
+        // A swap rather than a store, so that this poll sees the writes of a waker that found the flag already set.
         self.is_woken.swap(false, Ordering::AcqRel);
         let waker = Waker::from(self.clone());
         let mut context = Context::from_waker(&waker);

@@ -57,7 +57,7 @@ impl Cores {
         self.handles.len()
     }
 
-    /// Never: there is at least one.
+    /// Always false: there is at least one core.
     pub fn is_empty(&self) -> bool {
         self.handles.is_empty()
     }
@@ -70,7 +70,7 @@ impl Cores {
     /// The runtime of `core`, modulo the number of cores.
     pub fn handle(&self, core: usize) -> &Handle {
         let count = self.handles.len().max(1);
-        // `start` made at least one.
+        // `start` created at least one runtime.
         #[allow(clippy::indexing_slicing)]
         &self.handles[core % count]
     }

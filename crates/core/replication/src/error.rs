@@ -27,7 +27,7 @@ pub enum OpenGroupError {
     /// The log is damaged (naming file and byte) or cannot be read.
     #[error(transparent)]
     Log(#[from] OpenLogError),
-    /// Its checkpoint or snapshot cannot be read or stored.
+    /// The group's checkpoint or snapshot cannot be read or stored.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
     /// Damage was found beyond the part that opening a log checks.
@@ -45,7 +45,7 @@ pub enum OpenGroupError {
     /// This version cannot decode the log's contents.
     #[error("the group's log cannot be decoded: {source}")]
     Contents { source: io::Error },
-    /// The group has no vote left.
+    /// The log has entries from a leader, but the group's vote is missing from the vote journal.
     #[error(
         "the group at {} has entries of term {term}, but no vote in it: this replica has forgotten whom it voted for, \
          because the file `votes` is cut short or outdated; {REPAIR_ADVICE}",
@@ -53,7 +53,7 @@ pub enum OpenGroupError {
     )]
     VoteLost {
         path: PathBuf,
-        /// The term of its last entry.
+        /// The term of the log's last entry.
         term: Term,
     },
     /// The disk is full. Retryable.
@@ -66,7 +66,7 @@ pub enum OpenGroupError {
     Raft { reason: String },
     #[error("the group at {} is open already, or being removed", path.display())]
     AlreadyOpen { path: PathBuf },
-    /// Its log is damaged, and being repaired from other replicas.
+    /// The log is damaged, and is being repaired from other replicas.
     #[error("the group's log is being repaired: {state}")]
     Repairing {
         /// What is missing, and what blocks the repair.
@@ -129,7 +129,7 @@ impl OpenGroupError {
     }
 }
 
-/// Whether other replicas may have what is missing of a log.
+/// Whether the error means that the log is damaged, so that a repair from other replicas may help.
 pub(crate) fn is_damage(error: &OpenLogError) -> bool {
     match error {
         OpenLogError::Damaged { .. } => true,
@@ -224,7 +224,7 @@ pub enum TransferError {
     )]
     TooFarBehind {
         to: ReplicaId,
-        /// Entries that it has not acknowledged.
+        /// The number of entries that the target has not acknowledged.
         lag: u64,
         limit: u64,
     },

@@ -1,4 +1,4 @@
-//! For the fuzz targets only: the decoders of what this crate stores, which are otherwise private.
+//! Entry points for the fuzz targets. They expose this crate's decoders, which are otherwise private.
 
 use std::sync::Arc;
 

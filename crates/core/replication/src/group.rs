@@ -61,7 +61,7 @@ const TAKE_OVER_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long a batch waits for the budget of uncommitted bytes.
 const UNCOMMITTED_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// What all groups of a data directory have in common.
+/// The resources that all groups of a data directory share.
 #[derive(Clone)]
 pub(crate) struct GroupContext {
     pub(crate) directory: Arc<LogDirectory>,
@@ -75,7 +75,8 @@ pub(crate) struct GroupContext {
     pub(crate) home_cores: Arc<HomeCores>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
-    /// The turn to install a large snapshot. A state is in memory twice while its snapshot is decoded.
+    /// Lets only one group at a time install a large snapshot, because a state is in memory twice while its snapshot is
+    /// decoded.
     pub(crate) installing: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
 }
@@ -122,12 +123,12 @@ pub(crate) trait GroupOccupant: Send + Sync {
     /// Stops the group. Pending proposals complete with an unknown outcome.
     fn stop(&self) -> BoxFuture<'_, ()>;
 
-    /// What opening the group returns meanwhile, if this is a recovery task.
+    /// For a recovery task, the error that opening the group returns while the task runs. `None` for a running group.
     fn recovering(&self) -> Option<OpenGroupError> {
         None
     }
 
-    /// Accepts the loss for doubts that arose up to this run.
+    /// Accepts the data loss if the replica's doubt arose in run `upto` of the data directory or earlier.
     fn accept_loss(&self, _upto: u64) {}
 }
 
@@ -185,7 +186,7 @@ impl RaftGroup {
         })
     }
 
-    /// Whether an entry of the newest term is applied here, and so all that was committed before it.
+    /// Whether this replica has applied an entry of the newest term, and therefore everything committed before it.
     fn has_applied_own_term(&self, leadership: &Leadership) -> bool {
         self.shared.applied_term() == leadership.term || planted::has(Bug::ServeBeforeOwnTerm)
     }
@@ -203,7 +204,7 @@ impl RaftGroup {
         if let Some(share) = self.uncommitted.try_take(bytes) {
             return Ok((term, share));
         }
-        // A quorum with hung disks still responds to heartbeats.
+        // The wait needs a timeout: a quorum with hung disks commits nothing, but still answers heartbeats.
         let share = timeout(UNCOMMITTED_WAIT_MAX, self.uncommitted.take(bytes)).await;
         let share = share.map_err(|_| self.too_many_uncommitted())?;
         Ok((self.serving_term()?, share))
@@ -368,7 +369,8 @@ impl GroupOccupant for RaftGroup {
 }
 
 impl RaftGroup {
-    /// Syncs a `page-cache` log or transient entries, so that a power cut after a clean shutdown loses nothing.
+    /// Syncs entries that were acknowledged without a sync (`page-cache` durability, or transient commands), so that a
+    /// power cut after a clean shutdown loses nothing.
     async fn sync_what_is_acknowledged(&self) {
         let log = self.shared.log.clone();
         let ends = log.ends();

@@ -46,17 +46,18 @@ impl GroupHandle {
         self.group.hears_leader()
     }
 
-    /// The group's members, as far as this replica knows; in the midst of a change, those before and after it.
+    /// The group's members, as far as this replica knows. During a change, this includes both the old and the new ones.
     pub fn members(&self) -> Members {
         self.group.members()
     }
 
-    /// The voters that an unfinished change adds or removes. Until it ends, the old voters still need a quorum of their own.
+    /// The voters that an unfinished change adds or removes. Until it ends, the old voters still need a quorum of their
+    /// own.
     pub fn half_voters(&self) -> Vec<ReplicaId> {
         self.group.half_voters()
     }
 
-    /// What the leader knows of the other members; empty if this replica does not lead.
+    /// The leader's view of the other members; empty if this replica does not lead.
     pub fn followers(&self) -> Vec<Follower> {
         self.group.followers()
     }

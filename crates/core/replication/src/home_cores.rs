@@ -1,4 +1,4 @@
-//! What the groups of one data directory share on each core.
+//! The executor and the queue of sole writers that the groups of one data directory share on each core.
 
 use std::collections::HashMap;
 use std::sync::Arc;

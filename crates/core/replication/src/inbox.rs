@@ -35,7 +35,7 @@ struct InboxRequest {
     counted: RequestGuard,
 }
 
-/// Counts a request while it lives.
+/// Counts pending requests by its reference count: each request holds a clone.
 type RequestGuard = Arc<()>;
 
 /// The sending end of a worker's queue; `None` while there is no worker.
@@ -47,12 +47,14 @@ pub(crate) struct Inbox {
     group: Weak<RaftGroup>,
     queue: Arc<WorkerQueue>,
     heartbeats: RequestGuard,
-    /// Appends and votes. No heartbeat bypasses Raft meanwhile: Raft may be stuck, or about to grant the vote.
+    /// Counts the pending requests other than heartbeats, such as appends and votes. While there is one, no heartbeat
+    /// may bypass Raft: Raft may be stuck, or about to grant a vote.
     others: RequestGuard,
 }
 
 impl Inbox {
-    /// The queue is bounded by the senders' in-flight limits and by `HEARTBEATS_MAX`.
+    /// Creates the inbox. Its queue has no limit of its own: the senders' in-flight limits and `HEARTBEATS_MAX` bound
+    /// it.
     pub(crate) fn new(group: Weak<RaftGroup>) -> Self {
         Self {
             group,
@@ -137,7 +139,8 @@ impl Worker {
         }
     }
 
-    /// Leaves later requests to a new worker, unless one is queued.
+    /// Detaches this worker from the inbox and returns true, unless a request is queued. The next request then starts a
+    /// new worker.
     fn retires(&self, delivered: &LightReceiver<InboxRequest>) -> bool {
         let is_taken =
             |queue: Arc<WorkerQueue>| queue.lock().take_if(|_| delivered.is_empty()).is_some();
@@ -196,7 +199,7 @@ impl Worker {
                     drop(counted);
                 });
             }
-            // It must not overtake them, and waiting for the disk here would hold heartbeats up.
+            // A snapshot must not overtake earlier appends, and waiting for the disk here would delay heartbeats.
             RequestKind::Snapshot if self.appends.is_writing() => {
                 reply.refuse("earlier entries are still being written");
             }

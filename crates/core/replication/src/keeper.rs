@@ -47,7 +47,7 @@ pub(crate) struct Leadership {
     pub(crate) members: Members,
     /// The voters in only one half of a joint configuration.
     pub(crate) half_voters: BTreeSet<ReplicaId>,
-    /// How many elections were seen decided.
+    /// The number of decided elections that this replica has seen.
     pub(crate) elections: u64,
     /// Why the group has stopped, if it has.
     pub(crate) stopped: Option<Arc<str>>,
@@ -93,8 +93,8 @@ impl Keeper {
         self.leadership.subscribe()
     }
 
-    /// Runs until the group stops. Transient futures are boxed, because thousands of these tasks idle for hibernating
-    /// groups.
+    /// Runs until the group stops. Short-lived futures are boxed to keep the task small, because thousands of keepers
+    /// sit idle for hibernating groups.
     pub(crate) async fn run(self) {
         let mut votes = self.shared.votes.votes.failed();
         let failed = async {
@@ -148,7 +148,7 @@ impl Keeper {
                 InstanceState::Hibernates(_) if self.instances.is_closed() => {
                     return self.reason(None);
                 }
-                // Its leadership stays as it is.
+                // The leadership does not change while the group hibernates.
                 InstanceState::Hibernates(dormant) => tokio::select! {
                     biased;
                     () = changed => continue,
@@ -229,7 +229,7 @@ impl Keeper {
             loop {
                 let has_held_up = self.instances.hand_over_to_sole().await;
                 tokio::time::sleep(pause.min(self.instances.pulses.settings.hibernate_after)).await;
-                // On a slow disk such an attempt holds up proposals for long, and fails.
+                // Back off: on a slow disk, such an attempt blocks proposals for a long time and then fails.
                 if has_held_up {
                     pause = pause.saturating_mul(2);
                 }
@@ -245,7 +245,7 @@ impl Keeper {
     /// Tries to hibernate each time that nothing was proposed for `idle_time`.
     async fn hibernate_when_idle(&self, idle_time: Duration) -> Infallible {
         if let GroupId::Log { .. } = self.instances.group() {
-            // Hibernation needs a session with each follower's broker.
+            // Start the pulses now, because hibernation needs a pulse session with each follower's broker.
             let voters = self.leadership.borrow().members.voters.clone();
             let others = voters.into_iter().filter(|voter| *voter != self.replica);
             others.for_each(|other| drop(self.instances.pulses.contact(other)));
@@ -332,7 +332,7 @@ impl Keeper {
         Some(self.shared.log.failed()?.to_string().into())
     }
 
-    /// Why the group has stopped, with its last instance.
+    /// Why the group has stopped. `raft` is its last instance, if it had one.
     fn reason(&self, raft: Option<&Instance>) -> Arc<str> {
         if let Some(failure) = self.failure() {
             return failure;
@@ -383,7 +383,8 @@ impl Keeper {
         }
     }
 
-    /// Whether all are stored; `None` once the core is going down.
+    /// Stores the queued checkpoints, and queues the failed ones again. Returns whether all were stored; `None` if the
+    /// core is shutting down.
     async fn store_checkpoints(&self) -> Option<bool> {
         let waiting = std::mem::take(&mut *self.shared.checkpoints.lock());
         let mut refused = Vec::new();
@@ -434,11 +435,11 @@ impl Keeper {
             // openraft ignores the trigger while it builds an older snapshot.
             let built = async { snapshot.wait_until_ge(&Some(last)).await.ok() };
             tokio::time::timeout(RETRY_INTERVAL, built).await.ok()??;
-            // openraft ignores an index that it has scheduled, even if it postponed that purge and no longer leads. It
-            // never purges beyond the snapshot.
+            // Ask for one index more than needed: openraft ignores an index that it has already scheduled, even if it
+            // postponed that purge and no longer leads. It never purges beyond the snapshot.
             raft.trigger().purge_log(last.index + 1).await.ok()
         };
-        // A retry triggers again, or notifies the successor of an instance that has stopped.
+        // The caller's retry triggers the purge again, on the next instance if this one has stopped.
         if triggered.await.is_none() {
             return Some(false);
         }

@@ -1,7 +1,7 @@
 //! Raft groups over the segment log: log store, state machines, snapshots, peer transport.
 //!
-//! It knows logs, offsets, terms and members. It knows neither topics' names nor clients nor protocols.
-//! The only crate that names openraft; nothing of openraft is in its public interface.
+//! This crate knows logs, offsets, terms and members, but not topic names, clients or protocols. It is the only crate
+//! whose code uses openraft, and no openraft type appears in its public interface.
 //!
 //! ```text
 //! Replication ── one per data directory: votes, cores, groups

@@ -68,7 +68,7 @@ impl Admission<'_> {
         tag: u64,
     ) -> Result<(), ProposeError> {
         let bytes = batch.total_bytes();
-        // Inside Raft a full disk would be final.
+        // Reserve the space now, because a full disk inside Raft would stop the group.
         let space = self.group.shared.log.reserve_as(priority, bytes as u64)?;
         let proposer = Proposer::Stream {
             sink: sink.clone(),
@@ -102,7 +102,8 @@ impl LogGroup {
     }
 
     /// Fails if the batch would add a producer beyond [`producers_max`](crate::ReplicationSettings::producers_max). A
-    /// producer counts once its first batch is in the log, so those in flight together may exceed the limit.
+    /// producer counts once its first batch is in the log, so new producers whose first batches are in flight at the
+    /// same time may exceed the limit.
     pub fn admit_producer(&self, header: &BatchHeader) -> Result<(), TooManyProducers> {
         let shared = &self.group.shared;
         let budget = &shared.producer_share.budget;
@@ -182,12 +183,13 @@ impl LogGroup {
         self.group.leader()
     }
 
-    /// Whether the group is idle and has freed most of its memory. It still serves.
+    /// Whether the group is idle and has freed most of its memory. A hibernating group still serves clients.
     pub fn hibernates(&self) -> bool {
         !self.runs_raft() && !self.group.instances.sole.is_awake()
     }
 
-    /// Whether a Raft instance runs. A partition's only replica needs one just for elections and changes of members.
+    /// Whether a Raft instance runs. A partition's only replica needs an instance just for elections and membership
+    /// changes.
     pub fn runs_raft(&self) -> bool {
         self.group.instances.current().is_some()
     }
@@ -197,7 +199,7 @@ impl LogGroup {
         self.group.stopped()
     }
 
-    /// Changes when the high watermark or the log start moves, but not for internal entries.
+    /// A receiver that is notified when the high watermark or the log start moves, but not for internal entries.
     pub fn watch(&self) -> watch::Receiver<GroupEnds> {
         self.group.shared.ends.subscribe()
     }
@@ -223,17 +225,18 @@ impl LogGroup {
         Ok(self.ends().high_watermark)
     }
 
-    /// Committed record batches from the one that holds `from`, about `max_bytes` of them, the first one whole
-    /// however large; empty between the high watermark and the log end. Blocks on the disk unless
-    /// [`LogGroup::is_hot`].
+    /// Reads about `max_bytes` of committed record batches, starting with the batch that holds `from`. The first batch
+    /// is returned whole, however large. The result is empty if `from` is between the high watermark and the log end.
+    /// Blocks on the disk unless [`LogGroup::is_hot`].
     ///
     /// # Errors
-    /// [`ReadFromError`]: below the group's log start, above the log end, or the disk.
+    /// [`ReadFromError`]: `from` is below the group's log start or above the log end, or the disk fails.
     pub fn read(&self, from: Offset, max_bytes: usize) -> Result<FetchedBatches, ReadFromError> {
         self.read_as(Isolation::ReadUncommitted, from, max_bytes)
     }
 
-    /// Like [`LogGroup::read`]. A read of committed records ends at the last stable offset, and lists the aborted ranges.
+    /// Like [`LogGroup::read`]. A read of committed records ends at the last stable offset, and lists the aborted
+    /// ranges.
     pub fn read_as(
         &self,
         isolation: Isolation,
@@ -265,14 +268,15 @@ impl LogGroup {
                 return settled.read_from(from, up_to, max_bytes);
             }
             match self.read_segments(isolation, from..up_to, max_bytes) {
-                // Settled and purged meanwhile.
+                // The cleaner has settled and purged these offsets meanwhile, so retry from the settled files.
                 Err(ReadFromError::BelowLogStart { .. }) if from < log.settled_end() => {}
                 read => return read,
             }
         }
     }
 
-    /// Like [`LogGroup::read_as`], of committed offsets that are not purged, whatever is settled.
+    /// Like [`LogGroup::read_as`], but reads only the segments, even for offsets that are settled. `offsets` must be
+    /// committed and not purged.
     pub fn read_segments(
         &self,
         isolation: Isolation,
@@ -288,7 +292,7 @@ impl LogGroup {
         Ok(read)
     }
 
-    /// Whether this replica refuses a read from here until it has cleaned.
+    /// Whether this replica refuses a read at `from` because it has not yet cleaned up to the barrier.
     pub fn awaits_cleaning(&self, from: Offset) -> bool {
         from.max(self.log().settled_end()) < self.barrier()
     }
@@ -309,7 +313,8 @@ impl LogGroup {
         Ok(read)
     }
 
-    /// The header of the batch or marker that holds an offset, or else of the next, if it can be read. Blocks like [`LogGroup::read`].
+    /// The header of the batch or marker that holds `offset`, or else of the next one; `None` if it cannot be read.
+    /// Blocks like [`LogGroup::read`].
     pub fn header_at(&self, offset: Offset) -> Option<BatchHeader> {
         BatchHeader::parse(self.read(offset, 1).ok()?.batches.first()?).ok()
     }
@@ -335,7 +340,7 @@ impl LogGroup {
         Some(read)
     }
 
-    /// Whether a read from here is served from memory, and need not be moved to a blocking thread.
+    /// Whether a read at `from` is served from memory, and so need not move to a blocking thread.
     pub fn is_hot(&self, from: Offset) -> bool {
         self.log().is_hot(from) && from >= self.log().settled_end()
     }
@@ -350,7 +355,8 @@ impl LogGroup {
         let found = self
             .log()
             .offset_for_timestamp(wanted, ends.high_watermark)?;
-        // After the segments, because records move from there to here.
+        // Search the settled files after the segments, because records move from segments to settled files and could
+        // otherwise be missed.
         let (dirty_from, settled) = (self.dirty_from(), self.log().settled());
         let settled = settled.map(|it| it.seek_timestamp(wanted, ends.log_start));
         let mut from = match (settled.transpose()?.flatten(), found) {
@@ -381,7 +387,7 @@ impl LogGroup {
         }
     }
 
-    /// The log below: segments, rolling, settings. Read records through [`LogGroup::read`].
+    /// The underlying segment log, for its segments, rolling and settings. Read records through [`LogGroup::read`].
     pub fn log(&self) -> &Log {
         &self.group.shared.log
     }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use model::{LogIndex, ReplicaId};
 
-/// How a replica starts a group for which it has no files. One that has files keeps its members.
+/// How a replica starts a group for which it has no files. A replica that has files keeps the members stored there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupStart {
-    /// Bootstraps the group with these voters. All must pass the same list; the first stands for election at once,
-    /// also after a restart.
+    /// Bootstraps the group with these voters. All replicas must pass the same list. The first voter stands for
+    /// election at once, also after a restart.
     Found(Vec<ReplicaId>),
     /// Joins an existing group and waits for its leader to replicate.
     Join,
@@ -32,7 +32,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// Voters only.
+    /// A membership with these voters and no learners.
     pub fn of_voters(voters: impl IntoIterator<Item = ReplicaId>) -> Self {
         Self {
             voters: voters.into_iter().collect(),
@@ -45,21 +45,21 @@ impl Members {
     }
 }
 
-/// What a leader knows of another member.
+/// A leader's view of another member.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Follower {
     pub replica: ReplicaId,
     pub is_voter: bool,
-    /// The last entry known to be durable there; `None`: none is.
+    /// The last entry known to be durable on the follower, if any.
     pub matched: Option<LogIndex>,
-    /// How many entries of the leader's log it is not known to have.
+    /// How many entries of the leader's log the follower is not known to have.
     pub lag: u64,
-    /// Age of the newest request that it acknowledged; `None` if it has not responded to this leader.
+    /// Age of the newest request that the follower acknowledged; `None` if it has not responded to this leader.
     pub silent_for: Option<Duration>,
-    /// Whether it has lagged for long without storing an entry.
+    /// Whether the follower has lagged for a long time without storing an entry.
     pub is_stalled: bool,
-    /// Whether it is within the bounds of lag and silence, is not stalled, and needs no snapshot.
+    /// Whether the follower is within the bounds of lag and silence, is not stalled, and needs no snapshot.
     pub is_in_sync: bool,
 }
 
@@ -72,9 +72,9 @@ pub enum Reconfigured {
     Stepped,
     /// A replica that is to vote must first catch up: try again soon.
     CatchingUp {
-        /// The one that is furthest behind.
+        /// The replica that is furthest behind.
         replica: ReplicaId,
-        /// How many entries it lacks.
+        /// How many entries that replica lacks.
         lag: u64,
     },
 }

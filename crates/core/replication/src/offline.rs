@@ -32,7 +32,7 @@ pub enum StoredGroupName {
 }
 
 impl StoredGroupName {
-    /// The group whose directory this is.
+    /// Parses the path of a group's directory; `None` if it is no such path.
     pub fn of(path: &Path) -> Option<Self> {
         let parts: Vec<_> = path.to_str()?.split('/').collect();
         let name = match parts[..] {
@@ -46,7 +46,7 @@ impl StoredGroupName {
         (name.path() == path).then_some(name)
     }
 
-    /// Its directory, relative to the data directory.
+    /// The group's directory, relative to the data directory.
     pub fn path(&self) -> PathBuf {
         match self {
             Self::State(name) => state_path(name),
@@ -54,13 +54,13 @@ impl StoredGroupName {
         }
     }
 
-    /// The term of its vote among the journal's values.
+    /// The term of the group's vote, looked up in the values of the vote journal.
     pub fn voted_term(&self, votes: &Values) -> Option<u64> {
         votes::stored_vote(votes.get(&self.key())?).map(|vote| vote.leader_id.term)
     }
 
-    /// Sets its vote to a candidacy of `replica` after both the stored term and `term`, so that an election precedes
-    /// any new entry.
+    /// Sets the group's vote to a candidacy of `replica`, in a term above both the stored term and `term`. An election
+    /// must then precede any new entry.
     pub fn vote_after(&self, votes: &mut Values, term: Term, replica: ReplicaId) {
         let last = self.voted_term(votes).unwrap_or(0).max(term.get());
         votes.insert(
@@ -80,22 +80,23 @@ impl StoredGroupName {
 /// A decoded checkpoint or snapshot.
 #[derive(Clone, Debug)]
 pub struct StoredGroupState {
-    /// The last entry that it covers.
+    /// The last entry that the state covers.
     pub last: LogId,
-    /// That entry's end offset.
+    /// The end offset of the entry `last`.
     pub end_offset: Offset,
     /// The voters and learners.
     pub members: Vec<ReplicaId>,
-    /// The voters, of both halves during a change.
+    /// The voters. During a membership change, these are the old and the new ones.
     pub voters: Vec<ReplicaId>,
     /// The state machine's bytes.
     pub machine: Bytes,
-    /// Whether it is a snapshot whose records are in settled files, and not deleted.
+    /// Whether this is a snapshot whose records still exist in settled files. Below any other snapshot they are
+    /// deleted.
     pub relies_on_settled: bool,
 }
 
 impl StoredGroupState {
-    /// `None` if the bytes are malformed or cover no entry.
+    /// Decodes a checkpoint or snapshot; `None` if the bytes are malformed or cover no entry.
     pub fn decode(mut bytes: Bytes) -> Option<Self> {
         let relies_on_settled = settled_end_of(&bytes).is_some();
         let position = AppliedPosition::decode(&mut bytes)?;
@@ -194,7 +195,7 @@ impl PartitionReplay {
         machine.downcast_mut()
     }
 
-    /// The voters, of both halves during a change.
+    /// The voters. During a membership change, these are the old and the new ones.
     pub fn voters(&self) -> Vec<ReplicaId> {
         voters_in(self.applied.position.membership.membership())
     }
@@ -209,7 +210,7 @@ impl PartitionReplay {
         self.applied.readable().last_stable
     }
 
-    /// The producers that it knows.
+    /// The producers in the replayed state.
     pub fn producers(&self) -> Vec<ProducerOverview> {
         self.applied.machine.producer_overviews()
     }
@@ -226,15 +227,15 @@ pub fn sole_member_entry(replica: ReplicaId) -> Batch {
     control::encode(ControlKind::Membership, &members, Timestamp::from_millis(0))
 }
 
-/// The voters and learners, if the entry names them.
+/// The voters and learners, if this is a membership entry.
 pub fn members_in(entry: &Batch) -> Option<Vec<ReplicaId>> {
     let (kind, mut payload) = control::decode(entry).ok()?;
     let members = (kind == ControlKind::Membership).then(|| membership::decode(&mut payload))??;
     Some(replicas(&members))
 }
 
-/// The entry before a checkpoint that does not follow from the log. No broker applies or replicates it, so none can
-/// arrive at another state.
+/// The entry that a repair writes before a checkpoint that cannot be derived from the log. Brokers refuse to apply or
+/// replicate this entry, so no replica can replay past it and arrive at a different state.
 pub fn repair_fence() -> Batch {
     control::encode(ControlKind::Answer, REPAIR_FENCE, Timestamp::from_millis(0))
 }

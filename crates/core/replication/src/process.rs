@@ -1,8 +1,8 @@
 //! Spawning, blocking calls and randomness, routed through the current process.
 //!
-//! Normally these are tokio's tasks and threads. Inside a `SimulatedProcess` (feature `testing`), spawned tasks pause and die with that
-//! process, blocking calls run on the caller's thread after a simulated delay, and randomness comes from its seed. So a
-//! whole cluster on one thread, with tokio's paused clock, is deterministic for a seed.
+//! Normally these use tokio's tasks and threads. Inside a `SimulatedProcess` (feature `testing`), spawned tasks pause
+//! and die with that process, blocking calls run on the caller's thread after a simulated delay, and randomness comes
+//! from its seed. So a whole cluster on one thread, with tokio's paused clock, is deterministic for a seed.
 
 #[cfg(feature = "testing")]
 mod simulated;
@@ -83,7 +83,7 @@ where
         return Ok(process.blocking(act).await);
     }
     let counted = CALLS.try_with(TaskTracker::token).ok();
-    // Tuple order drops the result before the token.
+    // If the caller is cancelled, the tuple's field order drops the result before the token.
     let (given, _) = tokio::task::spawn_blocking(move || (act(), counted)).await?;
     Ok(given)
 }
@@ -126,7 +126,7 @@ pub fn random_u64() -> u64 {
     })
 }
 
-/// SplitMix64: the next state, and the number.
+/// One step of SplitMix64. Returns the next state and the random number.
 fn split_mix(state: u64) -> (u64, u64) {
     let next = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let z = (next ^ (next >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,8 +1,8 @@
 //! A partition's idempotent producer state (KIP-98, KIP-360). No I/O.
 //!
-//! It is folded over the log, so it is identical on every replica. A producer's idle time follows from the offset of
-//! its last batch, never from client timestamps. The leader maps time to an offset, and proposes to expire the
-//! producers below it.
+//! The state is computed from the log alone, so it is identical on every replica. A producer's idle time follows from
+//! the offset of its last batch, never from client timestamps. The leader maps time to an offset, and proposes to
+//! expire the producers below it.
 
 mod budget;
 mod transactions;
@@ -22,7 +22,7 @@ pub use transactions::{ProducerOverview, TransactionTerms};
 
 /// How many of a producer's last batches can be retried: as many as Kafka clients keep in flight.
 const BATCHES_REMEMBERED: usize = 5;
-/// Sequences wrap, so a larger distance back counts as ahead.
+/// Sequence numbers wrap, so a sequence that is further behind than this counts as ahead.
 const BEHIND_MAX: i32 = 1 << 30;
 /// Limit on tracked producers; above it, the longest-idle tenth is evicted.
 pub(crate) const PRODUCERS_MAX: usize = 10_000;
@@ -41,19 +41,20 @@ struct RecentBatch {
     base_offset: Offset,
 }
 
-/// A broker may hold millions of these, each twice: in the applied state and in the tail state.
+/// One producer's state. It must stay small: a broker may hold millions, each in both the applied and the tail state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct TrackedProducer {
     epoch: i16,
-    /// Oldest first; empty if the epoch has only markers. The recent batches are preceded by the producer's first one, at
-    /// most `BEHIND_MAX` back: earlier sequences were never written.
+    /// The producer's recent batches, oldest first; empty if the epoch has only markers. Index 0 keeps the first known
+    /// batch, because earlier sequences were never written here. Its first sequence is kept at most `BEHIND_MAX`
+    /// behind.
     batches: Vec<RecentBatch>,
-    /// `None` until its first transactional batch or marker here.
+    /// `None` until the producer's first transactional batch or marker in this partition.
     transactions: Option<Box<ProducerTransactions>>,
 }
 
 impl TrackedProducer {
-    /// Base offset of its last batch or marker.
+    /// The base offset of the producer's last batch or marker.
     fn last_offset(&self) -> Offset {
         let last_batch = self.batches.last().map(|last| last.base_offset);
         last_batch.max(self.last_marker()).unwrap_or_default()
@@ -75,7 +76,7 @@ impl TrackedProducer {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Producers {
     tracked: BTreeMap<u64, TrackedProducer>,
-    /// The `open_from` of all that have one.
+    /// The first offset of each open transaction.
     open: BTreeSet<Offset>,
 }
 
@@ -84,7 +85,7 @@ impl Producers {
         self.tracked.len()
     }
 
-    /// Decides whether to append the batch. One without a producer id is always appended.
+    /// Decides whether to append the batch. A batch without a producer id is always appended.
     pub(crate) fn judge(&self, header: &BatchHeader) -> Verdict {
         let Some(stamp) = header.producer() else {
             return Verdict::Append;
@@ -106,7 +107,8 @@ impl Producers {
         let same = |known: &&RecentBatch| {
             known.first_sequence == stamp.base_sequence && known.last_sequence == last_sequence
         };
-        // Skips the very first batch: after a wrap, a new batch has the same sequences.
+        // Compare only the recent batches, not the very first one: after the sequences wrap, a new batch could match
+        // it.
         let mut last_ones = producer.batches.iter().rev().take(BATCHES_REMEMBERED);
         if let Some(known) = last_ones.find(same) {
             return Verdict::Duplicate {
@@ -119,8 +121,9 @@ impl Producers {
         let expected = sequence_after(last.last_sequence);
         let behind = |sequence| sequences_between(sequence, expected);
         let began = (producer.batches.first()).map_or(0, |first| behind(first.first_sequence));
-        // Sequences wrap, so "before" uses the shorter distance. Clients treat this refusal as written, so it must not
-        // cover a batch overtaken by the first known one, or one that ends after the last.
+        // Sequences wrap, so "before" uses the shorter distance. Clients take `DuplicateSequence` to mean that the
+        // batch was written. So it must not be returned for a batch that the first known batch overtook, or for one
+        // that ends after the last known sequence.
         let begins = behind(stamp.base_sequence);
         let is_written = (1..=begins).contains(&behind(last_sequence)) && begins < BEHIND_MAX;
         if is_written && begins <= began {
@@ -196,7 +199,7 @@ impl Producers {
         known - self.tracked.len()
     }
 
-    /// `u32 producers, each: u64 id, i16 epoch, u8 batches, each: i32 first, i32 last, u64 offset`.
+    /// Writes `u32 producers, each: u64 id, i16 epoch, u8 batches, each: i32 first, i32 last, u64 offset`.
     pub(crate) fn encode(&self, bytes: &mut BytesMut) {
         bytes.put_u32(u32::try_from(self.tracked.len()).unwrap_or(u32::MAX));
         for (id, producer) in &self.tracked {
@@ -211,7 +214,7 @@ impl Producers {
         }
     }
 
-    /// Reads what [`Producers::encode`] wrote off `bytes`.
+    /// Decodes the output of [`Producers::encode`], and advances `bytes` past it.
     pub(crate) fn decode(bytes: &mut impl Buf) -> Option<Self> {
         let mut producers = BTreeMap::new();
         for _ in 0..bytes.try_get_u32().ok()? {

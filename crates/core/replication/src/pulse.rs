@@ -1,4 +1,5 @@
-//! Pulses: broker-level heartbeats, one per broker pair and interval, that replace those of all resting and hibernating groups.
+//! Pulses: broker-level heartbeats, one per broker pair and interval, that replace those of all resting and hibernating
+//! groups.
 //!
 //! ```text
 //! leader's broker                                         follower's broker
@@ -9,7 +10,7 @@
 //!
 //! An answered pulse is a heartbeat, and its acknowledgement, for every [`Ticket`] of its session that has not ended. A
 //! pulse without an answer ends the session with all its tickets, so the end of a ticket is never missed; the leaders
-//! then issue new ones. This module knows neither groups nor Raft.
+//! then issue new ones. This module does not know about groups or Raft.
 
 mod contact;
 mod grid;
@@ -36,7 +37,7 @@ pub(crate) use session::{Ticket, TicketId};
 /// The contacts of one data directory with other brokers.
 pub(crate) struct Pulses {
     peers: Arc<dyn Peers>,
-    /// Not stretched by the number of groups.
+    /// The configured settings, whose intervals are not stretched by the number of groups.
     pub(crate) settings: ReplicationSettings,
     pub(crate) grid: BeatGrid,
     contacts: Mutex<BTreeMap<ReplicaId, Arc<Contact>>>,
@@ -45,7 +46,7 @@ pub(crate) struct Pulses {
 }
 
 impl Pulses {
-    /// Answers pulses from now on.
+    /// Creates the table of contacts, and starts answering pulses.
     pub(crate) fn open(peers: Arc<dyn Peers>, settings: &ReplicationSettings) -> Arc<Self> {
         let pulses = Arc::new(Self {
             peers,
@@ -60,7 +61,7 @@ impl Pulses {
         pulses
     }
 
-    /// The contact with a replica's broker, which is sent pulses from now on. Must be called on a core.
+    /// Returns the contact with a replica's broker, and starts sending pulses to that broker. Must be called on a core.
     pub(crate) fn contact(self: &Arc<Self>, replica: ReplicaId) -> Arc<Contact> {
         let contact = self.entry(replica);
         if contact.begins_to_send() {
@@ -95,8 +96,9 @@ impl Pulses {
 }
 
 impl GroupHandle {
-    /// Time since a replica's broker last answered a pulse of this one, whatever the group. A cut or a pause shows here
-    /// seconds before the connection closes. `None` if no partition needs pulses to that broker.
+    /// Time since a replica's broker last answered a pulse from this broker, regardless of the group. A network
+    /// partition or a paused broker shows here seconds before the connection closes. `None` if no partition needs
+    /// pulses to that broker.
     pub fn broker_silence(&self, replica: ReplicaId) -> Option<Duration> {
         let contacts = self.group.instances.pulses.contacts.lock();
         contacts.get(&replica)?.unanswered_for()

@@ -1,7 +1,7 @@
 //! Recovery of a replica that must not vote or acknowledge yet.
 //!
-//! [`repair`] restores a damaged log, [`doubt`] one that may have lost acknowledged entries in a power cut. They share
-//! requests and task handling, but not rules: each has its own proof of what it may truncate or copy.
+//! [`repair`] restores a damaged log, and [`doubt`] restores a log that may have lost acknowledged entries in a power
+//! cut. They share requests and task handling, but not rules: each has its own proof of what it may truncate or copy.
 
 pub(crate) mod doubt;
 mod recovery_task;

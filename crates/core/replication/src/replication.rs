@@ -55,13 +55,13 @@ pub struct Replication {
 struct GroupSlots {
     /// `None` while a group is being opened or removed.
     open: BTreeMap<PathBuf, Option<Arc<dyn GroupOccupant>>>,
-    /// Those that were in doubt and are no more.
+    /// The groups whose replica was in doubt, and has been readmitted by this process.
     readmitted: BTreeSet<PathBuf>,
     closed: bool,
 }
 
 impl Replication {
-    /// Opens the votes of the directory's groups, which reach their replicas elsewhere through `peers`. Blocks.
+    /// Opens the data directory's vote journal. The groups will reach their other replicas through `peers`. Blocks.
     ///
     /// # Errors
     /// [`OpenReplicationError`].
@@ -226,7 +226,7 @@ impl Replication {
         self.repair_group(what, suspects).await;
     }
 
-    /// The same for the state group number `id` at `state/<name>`.
+    /// Like [`Replication::repair_log_group`], for the state group number `id` at `state/<name>`.
     #[boxed]
     pub async fn repair_state_group(
         &self,
@@ -280,8 +280,8 @@ impl Replication {
         self.readmit_group(what, DoubtTask::new(since, accepted));
     }
 
-    /// The same for the state group number `id` at `state/<name>`, which only damage to the append journal puts in
-    /// doubt. Its loss is never accepted.
+    /// Like [`Replication::readmit_log_group`], for the state group number `id` at `state/<name>`. Only damage to the
+    /// append journal puts a state group in doubt, and its loss is never accepted.
     pub fn readmit_state_group(&self, id: u16, name: &str, others: OtherReplicas, since: u64) {
         let what = self.recovering_state(id, name, others);
         self.readmit_group(what, DoubtTask::new(since, 0));
@@ -361,7 +361,7 @@ impl Replication {
         self.groups.lock().readmitted.contains(&path)
     }
 
-    /// Changes when a group that was repaired or in doubt may be opened.
+    /// A receiver that is notified when a group that was under repair or in doubt may be opened again.
     pub fn freed(&self) -> watch::Receiver<u64> {
         self.freed.subscribe()
     }
@@ -427,7 +427,8 @@ impl Replication {
         Ok(around)
     }
 
-    /// Boxed, so that openraft's code is compiled once in this crate and not in every caller's.
+    /// Claims the group's slot and opens the group. Boxed, so that openraft's code is compiled once in this crate and
+    /// not in every caller's.
     #[boxed]
     async fn open_group(
         &self,
@@ -477,14 +478,16 @@ pub(crate) fn state_key(name: &str) -> Vec<u8> {
     [b"s", name.as_bytes()].concat()
 }
 
-/// Deletes the vote last: a log without a vote looks like a replica that lost its vote. Blocks.
+/// Deletes a group's files. The vote goes last, because a log without a vote looks like a replica that lost its vote.
+/// Blocks.
 fn remove_files(around: &GroupContext, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
     let io = |source| OpenLogError::Io {
         path: path.to_owned(),
         source,
     };
     let disk = around.directory.disk();
-    // If the replica rejoins, files left by a crash must not pass for its complete log.
+    // Mark the replica as a newcomer first. If it rejoins, files left by a crash here must not be mistaken for its
+    // complete log.
     mark_newcomer(&**disk, path).map_err(io)?;
     around.directory.remove_log(path)?;
     around.votes.forget(key)?;
@@ -493,7 +496,7 @@ fn remove_files(around: &GroupContext, path: &Path, key: &[u8]) -> Result<(), Re
         _ => Ok(()),
     });
     match removed {
-        // Without the mark, the removal of another partition may delete the topic's directory at any time.
+        // Once the marker is deleted, the removal of another partition may delete the topic's directory at any time.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         removed => Ok(removed.map_err(io)?),
     }

@@ -41,7 +41,7 @@ pub struct ServiceMessage {
 }
 
 impl ServiceMessage {
-    /// A head of the byte `format` and then `value` in postcard.
+    /// Builds a message whose head is the byte `format`, followed by `value` encoded with postcard.
     pub fn encode(format: u8, value: &impl Serialize) -> Self {
         // Encoding into memory cannot fail.
         let head = postcard::to_extend(value, vec![format]).unwrap_or_default();
@@ -104,8 +104,8 @@ impl Replication {
         self.call_service_as(RequestKind::Service, to, request, timeout)
     }
 
-    /// Like [`Self::call_service`], but overtakes those requests and is exempt from their limit of bytes. The caller keeps
-    /// such requests few and small.
+    /// Like [`Self::call_service`], but the request overtakes ordinary service requests and is exempt from their byte
+    /// limit. The caller must keep urgent requests few and small.
     pub fn call_service_urgently(
         &self,
         to: ReplicaId,

@@ -7,16 +7,17 @@ use model::ReplicaId;
 /// Settings of the groups of one data directory.
 #[derive(Clone, Debug)]
 pub struct ReplicationSettings {
-    /// The replica that this data directory is.
+    /// The replica id of this data directory.
     pub replica: ReplicaId,
     /// Limit on a group's proposed but unanswered bytes. A single larger batch is allowed.
     pub uncommitted_bytes_max: u64,
-    /// While all partitions together remember this many producers, those led here admit no other. Default: no limit.
+    /// Limit on the producers that all partitions remember together. At the limit, the partitions led here admit no new
+    /// producer. Default: no limit.
     pub producers_max: u64,
     /// How often a leader sends heartbeats.
     pub heartbeat_interval: Duration,
-    /// A follower that has heard nothing from a leader for this long stands for election, or up to a third later. At
-    /// least four heartbeats long.
+    /// A follower stands for election after it has heard nothing from a leader for this long, or up to a third longer.
+    /// Must be at least four heartbeat intervals.
     pub election_timeout: Duration,
     /// Total rate limit for followers catching up from disk. Followers within the newest segment are exempt.
     pub catch_up_bytes_per_second: u64,
@@ -30,8 +31,8 @@ pub struct ReplicationSettings {
     pub slow_follower_timeout: Duration,
     /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,
-    /// A group that has hibernated for less than this many times `hibernate_after` uses that longer time next, but not
-    /// twice in a row.
+    /// If a group is woken after hibernating for less than this many times `hibernate_after`, it must be idle for that
+    /// longer time before it hibernates again. The longer time never applies twice in a row.
     pub regular_use_factor: u32,
 }
 

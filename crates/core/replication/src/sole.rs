@@ -5,10 +5,11 @@
 //! proposer ─▶ SoleInbox ─▶ home core: decide, append ─▶ the log's callback ─▶ home core: apply, publish, answer
 //! ```
 //!
-//! A lone small batch stays on its proposer's core instead.
+//! A small batch that finds the writer idle is written on its proposer's core instead. One pass of a core over the
+//! inbox, which appends new proposals and answers committed ones, is called a writer's *round*.
 //!
-//! The writer and a Raft instance never run together. It opens when an elected instance has applied its whole log and
-//! shut down, and is drained before the next one starts. To Raft, the leader has kept its term.
+//! The writer and a Raft instance never run together. The writer opens when an elected instance has applied its whole
+//! log and shut down, and is drained before the next one starts. To Raft, the leader has kept its term.
 
 mod cores;
 mod rounds;
@@ -30,14 +31,15 @@ use crate::raft::shared::GroupShared;
 pub(crate) use cores::SoleCore;
 use rounds::SoleRounds;
 
-/// A drain holds up the purge, so it must end even if its entries wait for disk space.
+/// Limit on the wait for a drain. A drain blocks the log purge, so it must end even if its entries wait for disk space.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(10);
 
 pub(crate) struct SoleWriter {
     core: Arc<SoleCore>,
     /// Weak, so that a stopped writer does not keep the log open.
     shared: Weak<GroupShared>,
-    /// Held for a whole round, and taken before `inbox`. `None` while the writer is closed or hibernates.
+    /// The entries in flight; `None` while the writer is closed or hibernates. The lock is held for a whole round, and
+    /// is taken before `inbox`.
     rounds: Mutex<Option<Box<SoleRounds>>>,
     inbox: Mutex<SoleInbox>,
     /// Notified when the writer wakes, is drained or stops.
@@ -49,15 +51,16 @@ struct SoleInbox {
     is_open: bool,
     term: u64,
     proposals: Vec<(Proposal, Proposer)>,
-    /// Whether none of them needs a sync.
+    /// Whether none of `proposals` needs a sync.
     are_transient: bool,
-    /// Accepted proposals without an outcome, here or in the log.
+    /// The number of accepted proposals that have no outcome yet, whether they are in `proposals` or in the log.
     unanswered: usize,
     /// The end of the entries that the log has acknowledged.
     committed: LogIndex,
-    /// Runs the round of a lone batch, and of those that join it, instead of the home core.
+    /// The proposer's core, if it runs the round instead of the home core. It does so for a lone small batch, and for
+    /// the proposals that join that round.
     guest_core: Option<Arc<SoleCore>>,
-    /// Whether a core will look at the inbox.
+    /// Whether the writer is queued on a core, or its round is running.
     is_scheduled: bool,
     is_awake: bool,
     /// Why nothing more is written.
@@ -65,7 +68,7 @@ struct SoleInbox {
 }
 
 impl SoleWriter {
-    /// A closed writer.
+    /// Creates a writer that is not yet open.
     pub(crate) fn new(core: Arc<SoleCore>, shared: &Arc<GroupShared>) -> Arc<Self> {
         Arc::new(Self {
             core,
@@ -86,13 +89,13 @@ impl SoleWriter {
         self.inbox.lock().is_open
     }
 
-    /// Whether it was written to recently.
+    /// Whether the writer was written to recently, and so does not hibernate.
     pub(crate) fn is_awake(&self) -> bool {
         self.inbox.lock().is_awake
     }
 
-    /// Accepts proposals as adjacent entries; each proposer then gets an outcome. Returns them if the writer is closed.
-    /// Transient ones may be committed without a sync.
+    /// Accepts the proposals as adjacent entries; each proposer then gets an outcome. Returns the proposals if the
+    /// writer is closed. With `is_transient`, they may be committed without a sync.
     #[must_use]
     pub(crate) fn offer<P: IntoIterator<Item = (Proposal, Proposer)>>(
         self: &Arc<Self>,
@@ -123,8 +126,8 @@ impl SoleWriter {
         None
     }
 
-    /// Closes the writer once all its entries are applied, so that a Raft instance can start. On an error it stays open.
-    /// Must not be cancelled.
+    /// Closes the writer once all its entries are applied, so that a Raft instance can start. On an error it stays
+    /// open. Must not be cancelled.
     pub(crate) async fn drain(&self) -> Result<(), Arc<str>> {
         if !mem::take(&mut self.inbox.lock().is_open) {
             return Ok(());
@@ -156,7 +159,8 @@ impl SoleWriter {
         self.changed.notify_waiters();
     }
 
-    /// Lets the writer hibernate whenever nothing was committed for `idle`. Returns why it has stopped.
+    /// Lets the writer hibernate whenever nothing was committed for `idle`. Returns only when the writer stops, with
+    /// the reason.
     pub(crate) async fn keep(&self, idle: Duration) -> Arc<str> {
         let hibernate_when_idle = async {
             loop {
@@ -176,7 +180,7 @@ impl SoleWriter {
         }
     }
 
-    /// Frees what only a busy writer needs, unless it has proposals.
+    /// Frees the memory that only a busy writer needs, unless proposals are pending.
     fn hibernate(&self) {
         let mut rounds = self.rounds.lock();
         let mut inbox = self.inbox.lock();
@@ -201,7 +205,8 @@ impl SoleWriter {
         }
     }
 
-    /// Releases the lock first: the core that this wakes takes it at once.
+    /// Queues the writer on a core, unless it is already scheduled. Releases the lock first, because the woken core
+    /// takes it at once.
     fn schedule(self: &Arc<Self>, mut inbox: parking_lot::MutexGuard<'_, SoleInbox>) {
         if !mem::replace(&mut inbox.is_scheduled, true) {
             let guest = inbox.guest_core.clone();
@@ -235,7 +240,8 @@ impl SoleWriter {
             inbox.is_scheduled = false;
             return Ok(());
         };
-        // Not `take`: freeing what another thread has allocated contends for the allocator's lock.
+        // Move the elements instead of taking the vector: freeing memory that another thread allocated contends for the
+        // allocator's lock.
         let (term, mut proposals) = (inbox.term, Vec::new());
         proposals.append(&mut inbox.proposals);
         let are_transient = inbox.are_transient;

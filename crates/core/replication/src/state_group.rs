@@ -18,15 +18,15 @@ use crate::error::{ProposeError, ReadIndexError};
 use crate::group::RaftGroup;
 use crate::group_handle::GroupHandle;
 
-/// The state is stored, and the log before it deleted, each time this many bytes of commands were written. A larger
-/// state waits for as many bytes as it has itself, unless the disk is nearly full.
+/// Each time this many bytes of commands have been written, the state is stored and the log before it is deleted. For a
+/// larger state the threshold is the state's own size, unless the disk is nearly full.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
 /// Poll interval during catch-up; entries other than commands send no notification.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(2);
 
-/// A pure state machine: the same commands give the same state and answers everywhere. The default one is that before
-/// the first command.
+/// A pure state machine: the same commands give the same state and answers on every replica. `Default` must return the
+/// state before the first command.
 pub trait StateMachine: Default + Send + Sync + 'static {
     /// Applies a command and returns its result, which may be a refusal. Must not panic on any input.
     ///
@@ -35,14 +35,14 @@ pub trait StateMachine: Default + Send + Sync + 'static {
     /// it, the replica stops before it, because skipping it would diverge from the other replicas.
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String>;
 
-    /// The whole state.
+    /// Encodes the whole state.
     fn snapshot(&self) -> Bytes;
 
     /// Replaces the whole state. Fails on malformed bytes. The group then stops, so the old state need not survive.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String>;
 
-    /// Fails on a malformed snapshot, before a replica stores it. A state that is too large to be held twice
-    /// overrides this.
+    /// Validates a snapshot before a replica stores it. The default restores it into a new machine, so a machine whose
+    /// state is too large to be held twice overrides this.
     fn check(snapshot: &[u8]) -> Result<(), String> {
         Self::default().restore(snapshot)
     }
@@ -76,7 +76,8 @@ impl<M: StateMachine> StateGroup<M> {
         look(&self.machine.read())
     }
 
-    /// Counts applied commands since the start; changes with each round of them. An installed snapshot counts as one.
+    /// A receiver of the number of commands applied since the start, updated after each pass over newly committed
+    /// entries. An installed snapshot counts as one command.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.group.shared.commands().applied.subscribe()
     }
@@ -87,9 +88,10 @@ impl<M: StateMachine> StateGroup<M> {
     }
 
     /// Waits up to `within` until this replica has applied what the leader had at the time of the call. Returns at once
-    /// if there is no contact with a leader, or its version lacks this request.
+    /// if there is no contact with a leader, or the leader's version does not support this request.
     ///
-    /// Returns whether that has succeeded under the leader's lease, so that all acknowledged commands are applied here.
+    /// Returns true if this replica caught up with a leader that held its lease, which means that all acknowledged
+    /// commands are applied here.
     pub async fn catch_up(&self, within: Duration) -> bool {
         let here = self.group.replica;
         let Some(leader) = self
@@ -135,8 +137,8 @@ impl<M: StateMachine> StateGroup<M> {
         Some((index, reply.head.get(size_of::<u64>()) != Some(&0)))
     }
 
-    /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
-    /// served before.
+    /// Asks a quorum to confirm that this replica leads. On success, its applied state is at least as new as anything
+    /// that any leader has served before.
     pub async fn confirm(&self) -> Result<(), ReadIndexError> {
         self.group.confirm().await
     }
@@ -169,7 +171,7 @@ impl<M: StateMachine> Clone for StateGroup<M> {
     }
 }
 
-/// A state group's log is small and always synced, and no client reads it.
+/// The log settings of a state group. Its log is small and always synced, and no client reads it.
 pub(crate) fn log_settings() -> LogSettings {
     LogSettings {
         segment_bytes: SEGMENT_BYTES,

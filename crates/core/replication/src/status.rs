@@ -16,7 +16,7 @@ pub struct GroupEnds {
 }
 
 impl GroupEnds {
-    /// Where reads end (exclusive).
+    /// The offset at which reads with this isolation end (exclusive).
     pub const fn end_for(&self, isolation: Isolation) -> Offset {
         match isolation {
             Isolation::ReadUncommitted => self.high_watermark,
@@ -32,9 +32,9 @@ pub struct GroupStatus {
     pub leader: Option<ReplicaId>,
     /// The newest term that this replica knows.
     pub term: Term,
-    /// Whether this replica leads and has applied an entry of its own term. Only then are its ends certain, and
-    /// only then may it answer produce, fetch and list-offsets. It stays so for reads where the group has stopped
-    /// and this replica is its only voter.
+    /// Whether this replica leads and has applied an entry of its own term. Only then are its ends certain, and only
+    /// then may it answer produce, fetch and list-offsets. If the group has stopped and this replica is its only voter,
+    /// this stays true, so that reads continue.
     pub serves: bool,
     /// End offset of the committed records (exclusive).
     pub high_watermark: Offset,

@@ -20,7 +20,8 @@ impl Replication {
         self.directory().has_removed_appends()
     }
 
-    /// Hastens the deletion of what removed groups have left, and returns whether no file has their records. Blocks.
+    /// Speeds up the deletion of the data that removed groups have left behind. Returns whether no file holds their
+    /// records any more. Blocks.
     pub fn purge_removed(&self) -> io::Result<bool> {
         self.directory().purge_removed()
     }

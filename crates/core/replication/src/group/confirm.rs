@@ -13,8 +13,8 @@ use crate::error::{ProposeError, ReadIndexError};
 use crate::raft::types::Types;
 
 impl RaftGroup {
-    /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has
-    /// served before. Does not use the lease, which a restarted voter has forgotten.
+    /// Asks a quorum to confirm that this replica leads. On success, its applied state is at least as new as anything
+    /// that any leader has served before. Does not rely on the lease, because a restarted voter has forgotten it.
     #[boxed]
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {
         let term = match self.serving_term() {
@@ -37,7 +37,7 @@ impl RaftGroup {
             let confirmed = confirmed.map_err(|error| self.read_index_error(error))?;
             // openraft may be satisfied by responses that were given before this call.
             let is_fresh = self.instances.confirmed_at(raft) >= Some(began);
-            // Read second, so that the acknowledgements were of no later term.
+            // Read after the acknowledgements: if the term is unchanged now, they cannot belong to a later term.
             let current_term = raft.server_metrics().borrow_watched().vote.leader_id.term;
             if current_term > term {
                 return Err(ReadIndexError::NotLeader { leader: None });

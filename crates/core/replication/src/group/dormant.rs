@@ -13,21 +13,22 @@ use super::lease::reached_by;
 use crate::pulse::{Contact, Ticket};
 use crate::raft::types::{RaftLogId, Vote};
 
-/// A replica without a Raft instance, or a resting leader. All members vote, and every entry up to `last` is applied here.
+/// The state of a replica without a Raft instance, or of a resting leader. All members are voters, and this replica has
+/// applied every entry up to `last`.
 pub(crate) struct Dormant {
-    /// The last entry; of the leader's term. A [sole writer](crate::sole) appends after it.
+    /// The last entry, which is of the leader's term. A [sole writer](crate::sole) appends after it.
     pub(crate) last: RaftLogId,
     pub(crate) leader: ReplicaId,
     pub(crate) role: DormantRole,
 }
 
 pub(crate) enum DormantRole {
-    /// Holds all other members, if any.
+    /// This replica leads. The slice has all other members, and may be empty.
     Leads(Box<[DormantPeer]>),
     Follows(DormantPeer),
 }
 
-/// A follower as its hibernating leader knows it, or the reverse.
+/// A hibernating leader's view of one follower, or a hibernating follower's view of its leader.
 pub(crate) struct DormantPeer {
     pub(crate) contact: Arc<Contact>,
     known: Mutex<DormantPeerState>,
@@ -35,7 +36,7 @@ pub(crate) struct DormantPeer {
 
 struct DormantPeerState {
     matched: Option<RaftLogId>,
-    /// Last contact, not counting the ticket's pulses.
+    /// The last contact with the peer, not counting the pulses that renew `ticket`.
     heard: Option<Instant>,
     ticket: Option<Ticket>,
 }
@@ -46,7 +47,7 @@ impl Dormant {
         Vote::new_committed(*self.last.leader_id, self.leader.get())
     }
 
-    /// Empty for a follower.
+    /// The followers of this leader; empty if this replica follows.
     pub(crate) fn followers(&self) -> &[DormantPeer] {
         match &self.role {
             DormantRole::Leads(followers) => followers,
@@ -54,7 +55,7 @@ impl Dormant {
         }
     }
 
-    /// `None` for the leader.
+    /// The leader that this replica follows; `None` if this replica leads.
     pub(crate) fn followed(&self) -> Option<&DormantPeer> {
         match &self.role {
             DormantRole::Leads(_) => None,
@@ -62,7 +63,7 @@ impl Dormant {
         }
     }
 
-    /// The followers that hold the whole log and were heard within `time`.
+    /// The followers that hold the whole log and have been heard from within `time`.
     pub(super) fn level_within(&self, time: Duration) -> Vec<ReplicaId> {
         let is_level =
             |one: &&DormantPeer| one.matched() == Some(self.last) && one.was_heard_within(time);
@@ -82,8 +83,8 @@ impl Dormant {
         reached_by(self.followers_needed(), heard)
     }
 
-    /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected
-    /// before.
+    /// Whether this replica leads, and a quorum still holds its tickets at a pulse sent after this call. If so, no
+    /// other leader was elected before the call.
     pub(crate) async fn confirm(&self) -> bool {
         let asked = self.followers().iter();
         let asked = asked.filter_map(|one| one.known.lock().ticket.as_ref().map(Ticket::confirm));
@@ -119,13 +120,13 @@ impl DormantPeer {
         Self { contact, known }
     }
 
-    /// The last entry that it is known to hold.
+    /// The last entry that the peer is known to hold.
     pub(crate) fn matched(&self) -> Option<RaftLogId> {
         self.known.lock().matched
     }
 
-    /// For a follower, the send time of the newest acknowledged request. For a leader, the arrival time of its newest
-    /// request.
+    /// The time of the last contact. If the peer is a follower, this is the send time of the newest request or pulse
+    /// that it acknowledged. If it is the leader, this is the arrival time of its newest request or pulse.
     pub(crate) fn heard(&self) -> Option<Instant> {
         let known = self.known.lock();
         known.heard.max(known.ticket.as_ref().map(Ticket::renewed))
@@ -135,7 +136,8 @@ impl DormantPeer {
         self.heard().is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Records that both replicas had the same vote and log at `at`. With a ticket, each pulse renews that.
+    /// Records that both replicas had the same vote and log at time `at`. With a ticket, each later pulse confirms that
+    /// they still do.
     pub(crate) fn record_match(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
         let mut known = self.known.lock();
         known.end_ticket();
@@ -144,7 +146,7 @@ impl DormantPeer {
         known.ticket = ticket;
     }
 
-    /// Resolves when its ticket ends; `None` if it has none that is open.
+    /// A future that resolves when the peer's ticket ends; `None` if there is no open ticket.
     pub(crate) fn ticket_ends(&self) -> Option<impl Future<Output = ()> + use<>> {
         let known = self.known.lock();
         let open = known.ticket.as_ref().filter(|ticket| !ticket.has_ended());

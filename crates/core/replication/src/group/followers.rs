@@ -14,7 +14,8 @@ use crate::raft::types::RaftLogId;
 /// A follower may be silent for at least this many heartbeat intervals.
 const SILENT_BEATS: u32 = 3;
 
-/// Each follower that lagged when last seen, its last entry, and since when it has been seen there.
+/// For each follower that lagged at the last check: its id, its last matched entry, and since when it has been stuck at
+/// that entry.
 #[derive(Default)]
 pub(super) struct LaggingFollowers(Mutex<Vec<(ReplicaId, Option<LogIndex>, Instant)>>);
 
@@ -70,7 +71,7 @@ impl RaftGroup {
         followers.collect()
     }
 
-    /// A follower that holds `matched` of a log that ends with `last`.
+    /// Builds the status of a follower that has replicated up to `matched`, when the leader's log ends with `last`.
     fn follower(
         &self,
         replica: ReplicaId,
@@ -80,7 +81,8 @@ impl RaftGroup {
     ) -> Follower {
         let end = |id: Option<RaftLogId>| id.map_or(0, |id| id.index + 1);
         let lag = end(last).saturating_sub(end(matched));
-        // However few entries it lacks, it may have to copy all settled records first.
+        // A follower that needs the snapshot is out of sync however few entries it lacks, because it may have to copy
+        // all settled records first.
         let purged = self.shared.log.ends().purged;
         let needs_snapshot = purged.is_some_and(|it| end(matched) <= it.index.get());
         let bounds = &self.settings;
@@ -115,8 +117,8 @@ impl RaftGroup {
         in_sync
     }
 
-    /// Whether this leader holds its lease. No other can then have been elected, unless a voter has restarted or [lost
-    /// its connections](super::lease) to this broker.
+    /// Whether this leader holds its lease. If so, no other leader can have been elected, unless a voter has restarted
+    /// or [lost its connections](super::lease) to this broker.
     pub(crate) fn is_confirmed(&self) -> bool {
         let leadership = self.leadership.borrow();
         self.instances.leads_confirmed(&leadership, self.replica)

@@ -34,8 +34,11 @@ impl Instances {
         }
     }
 
-    /// Replaces the instance of a partition's only member by its [writer](crate::sole), also under load: new proposals
-    /// wait until the instance has answered the earlier ones. Returns whether they had to; not if it was in use.
+    /// Replaces the Raft instance of a partition's only member by the [sole writer](crate::sole). This also works under
+    /// load: new proposals wait until the instance has answered the earlier ones.
+    ///
+    /// Returns whether the attempt blocked new proposals, even if it then failed. Returns false if the instance was in
+    /// use.
     pub(crate) async fn hand_over_to_sole(self: &Arc<Self>) -> bool {
         let this = self.clone();
         let handed_over = self.change(async move {
@@ -91,13 +94,14 @@ impl Instances {
         ((dormant.leader, dormant.last) == (asked.leader, asked.last)).then_some(dormant)
     }
 
-    /// The leader's state, if no follower on a reachable broker needs anything.
+    /// The state that this leader would hibernate with. `None` unless its lease is fresh and every follower on a
+    /// reachable broker holds the whole log.
     pub(super) fn dormant_leader(&self, raft: &Instance) -> Option<Dormant> {
         let metrics = raft.data_metrics().borrow_watched().clone();
         let last = metrics.last_log?;
         let mut others = metrics.replication.clone()?;
         others.remove(raft.node_id());
-        // State groups are few, and their followers act on commits.
+        // A state group with followers never hibernates: such groups are few, and their followers act on commits.
         if !others.is_empty() && matches!(self.group(), GroupId::State(_)) {
             return None;
         }
@@ -123,15 +127,15 @@ impl Instances {
         (has_quorum && followers.iter().all(needs_nothing)).then_some(dormant)
     }
 
-    /// Replaces the instance by `dormant`, if that is its whole state and no caller uses it. The caller holds
-    /// `replacing`.
+    /// Replaces the instance by `dormant`, if no caller uses the instance and `dormant` captures its whole state. The
+    /// caller holds `replacing`.
     async fn hibernate(&self, dormant: Dormant) {
         if let Some(raft) = self.close_uses() {
             self.replace_by(&raft, dormant).await;
         }
     }
 
-    /// The running instance, closed to new users; `None` if it is in use.
+    /// Closes the running instance to new users and returns it; `None` if it is in use.
     fn close_uses(&self) -> Option<Arc<Instance>> {
         self.current()
             .filter(|_| !self.is_closed() && self.uses.close())
@@ -142,7 +146,8 @@ impl Instances {
         matches!(self.group(), GroupId::Log { .. }) && has_one_member(&self.shared)
     }
 
-    /// Opens the instance to users again, unless `dormant` is its whole state.
+    /// Shuts down the instance, which must be closed to new users, and hibernates as `dormant`. If `dormant` does not
+    /// capture the instance's whole state, the group stays awake and is opened to users again.
     async fn replace_by(&self, raft: &Instance, dormant: Dormant) {
         let is_idle = || self.is_idle(raft, dormant.vote(), dormant.last);
         if raft.metrics().borrow_watched().running_state.is_err() || !is_idle() {

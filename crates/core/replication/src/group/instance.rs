@@ -48,7 +48,7 @@ pub(crate) enum InstanceState {
     Hibernates(Arc<Dormant>),
 }
 
-/// A group's instances, of which one runs at a time, or none while the group hibernates.
+/// The successive Raft instances of one group. One runs at a time, or none while the group hibernates.
 pub(crate) struct Instances {
     pub(crate) shared: Arc<GroupShared>,
     /// Whether this replica is the initial leader of a new group.
@@ -63,9 +63,10 @@ pub(crate) struct Instances {
     /// See [`GroupContext::installing`].
     pub(crate) installing: Arc<Semaphore>,
     current: RwLock<InstanceState>,
-    /// Open only while no instance runs. It opens and drains under `replacing`.
+    /// The sole writer is open only while no instance runs. It is opened and drained under `replacing`.
     pub(crate) sole: Arc<SoleWriter>,
-    /// A running leader's state in its current or last rest or hibernation, whose pulses count for its lease.
+    /// The leader's state from its current or most recent rest or hibernation. The pulses recorded there count towards
+    /// the running instance's lease.
     pub(super) last_quiet: Mutex<Option<Arc<Dormant>>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
@@ -87,7 +88,7 @@ pub(super) enum StartRole {
     ResumesLeading,
 }
 
-/// What an instance is started with.
+/// The inputs for starting an instance.
 #[derive(Clone)]
 pub(super) struct InstanceFactory {
     tasks: Arc<CoreTasks>,
@@ -95,7 +96,7 @@ pub(super) struct InstanceFactory {
     configs: Configs,
     replica: ReplicaId,
     peers: Arc<dyn Peers>,
-    /// Tracks the live state machines of current and earlier instances.
+    /// Tracks the state machines that are still alive, of the current instance and of earlier ones.
     machines: TaskTracker,
 }
 
@@ -198,7 +199,7 @@ impl Instances {
         &self.starter.tasks
     }
 
-    /// Sends the group's replica `to` a request without entries. `timeout` counts from this call.
+    /// Sends a request without entries to this group's replica `to`. `timeout` counts from this call.
     pub(crate) fn ask(
         &self,
         to: ReplicaId,
@@ -235,7 +236,7 @@ impl Instances {
         replaced.await?
     }
 
-    /// Makes way for an instance. The caller holds `replacing`.
+    /// Drains and closes the sole writer, so that an instance can start. The caller holds `replacing`.
     pub(super) async fn drain_sole(&self) -> Result<(), OpenGroupError> {
         self.sole
             .drain()
@@ -243,7 +244,8 @@ impl Instances {
             .map_err(|reason| OpenGroupError::Stopped { reason })
     }
 
-    /// Purges the log up to the stored snapshot, if the sole writer is open. Otherwise returns false: that is up to Raft.
+    /// Purges the log up to the stored snapshot if the sole writer is open. Otherwise returns false, and the caller
+    /// must purge through Raft.
     pub(crate) async fn purge_as_sole(&self, upto: RaftLogId) -> bool {
         let _alone = self.replacing.lock().await;
         let is_sole = self.sole.is_open() && !self.is_closed();
@@ -279,7 +281,7 @@ impl Instances {
         handover.send(&network, self.election_timeout).await;
     }
 
-    /// Counts the keeper's blocking calls, for [`Instances::wait_for_log_release`].
+    /// The tracker that counts the keeper's blocking calls, for [`Instances::wait_for_log_release`].
     pub(super) fn calls(&self) -> TaskTracker {
         self.busy.clone()
     }
@@ -293,11 +295,11 @@ impl Instances {
     /// Stops the instance permanently.
     pub(crate) async fn stop(&self) {
         self.is_closed.store(true, Ordering::Release);
-        // Before the lock, which a drain holds.
+        // Stop the writer before taking the lock, because a drain holds the lock while it waits for the writer.
         self.sole.stop("it was stopped");
         let _last = self.replacing.lock().await;
         self.shut_down().await;
-        // While the group hibernates, the keeper waits for nothing else.
+        // While the group hibernates, only this notification makes the keeper notice the stop.
         self.changed.notify_waiters();
     }
 
@@ -315,7 +317,7 @@ impl Instances {
         }
     }
 
-    /// Must not be cancelled.
+    /// Starts a new instance. The future must not be cancelled.
     pub(super) async fn start(&self, begins: StartRole) -> Result<Arc<Instance>, OpenGroupError> {
         let started = self.starter.clone().start(self.shared.clone(), begins);
         self.tasks()
@@ -344,7 +346,8 @@ impl InstanceFactory {
         Network::new(self.group, self.peers.clone(), shared)
     }
 
-    /// Must run among `tasks`, because openraft spawns its own beside the caller.
+    /// Creates the instance. Must run as one of `tasks`, because openraft spawns its own tasks on the caller's
+    /// executor.
     async fn start(
         self,
         shared: Arc<GroupShared>,
@@ -371,8 +374,8 @@ impl InstanceFactory {
         let raft = Raft::new(id, config, network, store, machine).await;
         let raft = raft.map_err(|error| failed(&error))?;
         raft.runtime_config().elect(!is_new);
-        // With other voters there may be a leader, so the election timeout decides. The metrics do not report the
-        // members yet.
+        // Only a sole voter stands for election at once. With other voters there may already be a leader, so the
+        // election timeout decides. This reads Raft's state because the metrics do not report the members yet.
         let is_to_stand = raft.with_raft_state(move |state| {
             let members = state.membership_state.effective();
             let vote = state.vote_ref();

@@ -1,9 +1,9 @@
 //! The leader lease of a running or hibernating group: after contact with its leader, a follower votes for no other
 //! replica for two thirds of an election timeout.
 //!
-//! With many groups the timeout is stretched, so that a busy broker is not taken for dead. A broker that has also lost
-//! its connections gets only the configured timeout. If it is still alive, it serves stale fetches until its stretched
-//! lease ends, but commits and confirms nothing.
+//! With many groups the timeout is stretched, so that a busy broker is not mistaken for a dead one. If the connections
+//! to a silent leader's broker are also lost, its followers wait only for the configured timeout. Should that leader
+//! still be alive, it serves stale fetches until its stretched lease ends, but commits and confirms nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -76,7 +76,8 @@ impl Instances {
         heard.map_or_else(|| self.ticks.silence(), |at| at.elapsed())
     }
 
-    /// Whether a hibernating replica must refuse its vote.
+    /// Whether the lease still holds for a hibernating replica or resting leader. While it does, the replica must
+    /// refuse vote requests.
     pub(crate) fn holds_lease(&self, dormant: &Dormant) -> bool {
         let heard = match dormant.followed() {
             Some(leader) => leader.heard().filter(|_| !self.is_lost(&leader.contact)),
@@ -85,7 +86,8 @@ impl Instances {
         heard.is_some_and(|at| at.elapsed() < self.lease())
     }
 
-    /// Whether a running follower must refuse its vote for a heartbeat that openraft has not seen.
+    /// Whether a running follower must refuse vote requests because a heartbeat or pulse that openraft has not seen has
+    /// renewed the lease.
     pub(crate) fn holds_repeated_lease(&self, leader: ReplicaId) -> bool {
         self.ticks
             .repeated_at()
@@ -117,7 +119,7 @@ impl Instances {
         broker.lost_for() >= Some(lease_of(self.pulses.settings.election_timeout))
     }
 
-    /// Send time of the newest request or pulse of this leader, with this vote, that a follower has acknowledged.
+    /// Send time of the newest request or pulse that `follower` has acknowledged to this leader under `vote`.
     pub(super) fn acknowledged_at(&self, vote: Vote, follower: ReplicaId) -> Option<Instant> {
         let quiet = self.last_quiet.lock();
         let pulsed = (quiet.iter().filter(|quiet| quiet.vote() == vote))

@@ -1,15 +1,15 @@
 //! A replica that joins an existing group neither votes nor stands for election until it has caught up.
 //!
-//! It replays the group's history from the start, and may appear there as an earlier member, perhaps the only one. It
-//! could then elect itself or help a stale replica win, losing everything committed since. Its own state from that time
-//! was deleted with its files.
+//! Such a *newcomer* replays the group's history from the start, and may appear there as an earlier member, perhaps the
+//! only one. It could then elect itself or help a stale replica win, losing everything committed since. Its own state
+//! from that earlier membership was deleted with its files.
 //!
-//! It has caught up when it holds all committed entries of a leader that has committed an entry of its own term. It
-//! then holds the end of any earlier membership, and refuses its vote to stale replicas. A marker file next to the
-//! group's directory persists the newcomer state across restarts.
+//! A newcomer has caught up when it holds all committed entries of a leader that has committed an entry of its own
+//! term. Its log then includes the end of any earlier membership, and refuses its vote to stale replicas. A marker file
+//! next to the group's directory persists the newcomer state across restarts.
 //!
-//! A leader promotes it to voter only after it reports that the marker is durably deleted. Otherwise the group could
-//! depend on a vote that is refused, and never elect another leader.
+//! A leader promotes a newcomer to voter only after the newcomer reports that the marker is durably deleted. Otherwise
+//! the group could depend on a vote that is refused, and never elect another leader.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -32,7 +32,7 @@ pub(crate) struct Newcomer {
     /// Set once the marker is durably deleted.
     settled: AtomicBool,
     forgetting: AtomicBool,
-    /// Held while the marker is deleted.
+    /// Whether the group has stopped and no longer owns the marker. Locked while the marker is deleted.
     closed: Mutex<bool>,
 }
 
@@ -54,18 +54,18 @@ impl Newcomer {
         })
     }
 
-    /// Whether it must neither vote nor stand for election.
+    /// Whether the replica must neither vote nor stand for election.
     pub(crate) fn is_new(&self) -> bool {
         self.is_new.load(Ordering::Acquire)
     }
 
-    /// Whether it is permanently a regular member.
+    /// Whether the replica is durably a regular member: it has no marker, so a restart cannot make it a newcomer.
     pub(crate) fn is_settled(&self) -> bool {
         self.settled.load(Ordering::Acquire)
     }
 
-    /// Returns true if the replica has caught up and the caller must now call [`forget`](Self::forget). Its log matches
-    /// up to `matched`; the leader elected by `vote` has committed up to `committed`.
+    /// Returns true if the replica has caught up and the caller must now call [`forget`](Self::forget). The replica's
+    /// log matches the leader's up to `matched`; that leader, elected by `vote`, has committed up to `committed`.
     pub(crate) fn has_caught_up(
         &self,
         matched: Option<RaftLogId>,
@@ -80,7 +80,7 @@ impl Newcomer {
         holds_all && !self.is_settled() && !self.forgetting.swap(true, Ordering::AcqRel)
     }
 
-    /// Deletes the marker. The next append retries a failure.
+    /// Deletes the marker in the background. If that fails, the next append tries again.
     pub(crate) fn forget(self: &Arc<Self>) {
         let this = self.clone();
         process::spawn(async move {
@@ -124,7 +124,8 @@ impl SettledReplicas {
     }
 }
 
-/// Marks a group before its files, if any, are deleted, because a partial deletion may be reopened. Blocks.
+/// Creates the newcomer marker before a group's files are deleted, because a partly deleted group may be reopened. Does
+/// nothing if the group has no files. Blocks.
 pub(crate) fn mark_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let marker = marker(path);
     if !disk.exists(path)? || disk.exists(&marker)? {
@@ -133,7 +134,7 @@ pub(crate) fn mark_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     create_file_durably(disk, &marker, b"")
 }
 
-/// Deletes a group's mark, if it has one. Blocks.
+/// Deletes a group's newcomer marker, if it has one. Blocks.
 pub(crate) fn forget_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     remove_marker(disk, &marker(path))
 }

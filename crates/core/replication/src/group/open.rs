@@ -19,8 +19,8 @@ use crate::raft::shared::{GroupShared, GroupVotes};
 use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
-/// Opens the log and recovers its state. Also returns whether the group may start hibernating, as led by its sole
-/// member.
+/// Opens the log and recovers its state. Also returns whether the group starts hibernating, which it does if this
+/// replica is its only member and resumes as leader.
 pub(super) fn open_shared(
     around: &GroupContext,
     opening: OpenGroupSpec,
@@ -33,7 +33,7 @@ pub(super) fn open_shared(
     let opened = log.clone();
     let shared = open_contents(around, opening, machine, log);
     if shared.is_err() && opened.was_left_unsynced() {
-        // The vote may not have moved to a new term yet.
+        // The next open must learn of the unsynced tail too, because the vote may not have moved to a new term yet.
         opened.leave_unsynced();
     }
     shared
@@ -86,15 +86,16 @@ fn open_contents(
             && is_sole_voter(&log, &applied.position, replica)
                 .map_err(|failure| stopped_by(&log, failure))?;
         if let Some(led) = vote.filter(|vote| is_alone && vote.committed) {
-            // Consumers may have read the lost records. The records that replace them need another term, also after a
-            // crash here.
+            // Consumers may have read the lost records, so the records that replace them need a new term. The term is
+            // saved now, so that this also holds if the broker crashes at this point.
             enter_term(&log, &votes, led.leader_id.term + 1, replica)?;
         }
         if let Some(since) = doubt {
             start_in_doubt(&log, since, has_voted, is_alone)?;
         }
     }
-    // A state group is used right after the start, and its watchers count the commands applied since then.
+    // A state group never starts hibernating: it is used right after the start, and its watchers count the commands
+    // applied since then.
     let may_hibernate =
         !may_lack_records && !newcomer.is_new() && matches!(opening.id, GroupId::Log { .. });
     let mut checkpoints = Vec::new();
@@ -135,8 +136,8 @@ fn enter_term(
     }
 }
 
-/// The vote for a term is saved before its entries are appended, so a leader's entry without a vote means that the vote
-/// was lost.
+/// Fails if a replica without a stored vote has a leader's entry in its log. The vote for a term is saved before that
+/// term's entries are appended, so the vote must have been lost.
 fn refuse_forgotten_vote(log: &Log) -> Result<(), OpenGroupError> {
     match log.ends().last {
         Some(last) if last.term > Term::ZERO => Err(OpenGroupError::VoteLost {
@@ -147,7 +148,7 @@ fn refuse_forgotten_vote(log: &Log) -> Result<(), OpenGroupError> {
     }
 }
 
-/// Ends the doubt of a sole voter or a replica that never voted; fails otherwise.
+/// Ends the doubt of a sole voter, or of a replica that never voted. Any other replica fails with `InDoubt`.
 fn start_in_doubt(
     log: &Log,
     since: u64,
@@ -166,7 +167,7 @@ fn start_in_doubt(
         .map_err(|error| stopped_by(log, error.into()))
 }
 
-/// Verifies a state group's whole log. It is small, and old segments may be needed at any time.
+/// Verifies a state group's whole log. The log is small, and its old segments may be needed at any time.
 fn verify(log: &Log) -> Result<(), OpenGroupError> {
     let damage = match log.verify(LogIndex::ZERO..log.ends().end_index) {
         Ok(damages) => damages.into_iter().next(),

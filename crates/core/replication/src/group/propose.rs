@@ -35,7 +35,7 @@ impl RaftGroup {
         apply_result(answered.await)
     }
 
-    /// Proposes a command here, or sends it to the leader, once.
+    /// Proposes a command locally or, if another replica leads, forwards it to that leader once.
     #[boxed]
     pub(crate) async fn propose_anywhere(
         self: &Arc<Self>,
@@ -86,7 +86,7 @@ impl RaftGroup {
     }
 }
 
-/// What the outcome of an entry means for its proposer. A dropped channel means an unknown one.
+/// Converts an entry's outcome to its proposer's result. A dropped channel means that the outcome is unknown.
 pub(crate) fn apply_result(
     outcome: Result<WriteOutcome, RecvError>,
 ) -> Result<ApplyResult, ProposeError> {
@@ -98,7 +98,7 @@ pub(crate) fn apply_result(
     }
 }
 
-/// The state machine's answer in a command's result.
+/// Extracts the state machine's answer from a command's result.
 pub(crate) fn command_result(
     result: Result<ApplyResult, ProposeError>,
 ) -> Result<Bytes, ProposeError> {

@@ -115,7 +115,7 @@ impl RaftGroup {
             return Ok(Step::Finish);
         }
         let now = self.members();
-        // No throttle while the quorum needs a lagging voter.
+        // The throttle for replica moves is lifted while the quorum depends on a lagging voter.
         let moves = !wanted.voters.is_subset(&now.voters)
             && self
                 .quorum_blocker(&now.voters, &self.followers())
@@ -168,7 +168,7 @@ impl RaftGroup {
         if missing.is_empty() {
             return None;
         }
-        // A report from before a replica's removal is stale.
+        // Forget that these replicas had caught up: any such report dates from before their removal, and is stale.
         for id in missing.keys().copied().map(ReplicaId::new) {
             self.shared.links.settled.record(id, term, false);
         }
@@ -188,7 +188,7 @@ impl RaftGroup {
             match known {
                 Some(one) if one.is_in_sync && is_settled(replica) => None,
                 Some(one) => Some(one.lag),
-                // Just added, no contact yet.
+                // The replica was just added and has not responded yet, so it counts as lacking the whole log.
                 None => Some(self.shared.log.ends().end_index.get()),
             }
         };
@@ -199,8 +199,9 @@ impl RaftGroup {
             .max_by_key(|(_, lag)| *lag)
     }
 
-    /// A replica that must catch up before `voters` have an in-sync quorum. Otherwise a replica that needs a confirmed
-    /// leader for repair or readmission would wait for itself.
+    /// A follower that must catch up before `voters` have an in-sync quorum; `None` if they have one. Switching to such
+    /// voters too early could deadlock: a replica's repair or readmission needs a confirmed leader, and confirming the
+    /// leader would need that replica.
     fn quorum_blocker<'a>(
         &self,
         voters: &BTreeSet<ReplicaId>,

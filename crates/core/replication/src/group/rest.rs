@@ -1,8 +1,8 @@
 //! A quiet partition *rests*: its Raft instances stay, and [pulses](crate::pulse) replace their heartbeats.
 //!
-//! The leader's instance sees no pulse, so its lease seems to end, and it would refuse proposals. Before anything is
-//! asked of it, one heartbeat is [answered locally](crate::raft::replay). That answer never confirms a read, and never
-//! extends the [real lease](super::lease).
+//! The leader's Raft instance does not see the pulses, so it believes that its lease has ended, and would refuse
+//! proposals. Before the instance is used again, one heartbeat is [answered locally](crate::raft::replay). That answer
+//! never confirms a read, and never extends the [real lease](super::lease).
 
 use std::mem;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(super) struct RaftWrite {
     pub(super) responder: AckResponder<ClientWriteResult<Types>>,
 }
 
-/// Keeps an instance's users from it while it rests.
+/// Holds back the users of a leader's instance until its rest has ended.
 #[derive(Default)]
 pub(super) struct RestGate {
     /// `None` unless the leader rests.
@@ -37,12 +37,13 @@ pub(super) struct RestGate {
 }
 
 struct RestWaiters {
-    /// Users end its tickets themselves, so that a leader whose core hangs is replaced.
+    /// The resting leader's state. Callers end its tickets themselves instead of leaving that to the home core, so that
+    /// the followers replace a leader whose core hangs.
     quiet: Arc<Dormant>,
     writes: Vec<RaftWrite>,
 }
 
-/// Ends a rest, also one that is cancelled.
+/// Ends a rest on drop, so that a cancelled rest ends too.
 struct RestGuard<'a>(&'a Instances, &'a Arc<Dormant>);
 
 impl RaftWrite {
@@ -56,8 +57,9 @@ impl RaftWrite {
 }
 
 impl RestGate {
-    /// Has a resting leader submit the write, so that a request for many partitions waits for none. Otherwise returns it.
-    /// The caller has claimed the instance.
+    /// If the leader rests, ends the rest and queues the write, which the resting task then submits. That way a request
+    /// for many partitions does not wait for each to wake. Otherwise returns the write. The caller has claimed the
+    /// instance.
     pub(super) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
         match &mut *self.waiting.lock() {
             None => return Some(write),
@@ -81,7 +83,8 @@ impl RestGate {
         }
     }
 
-    /// Opens the gate once no write is left, so that none is overtaken.
+    /// Takes the queued writes. Opens the gate and returns `None` only once none is left, so that no later write
+    /// overtakes a queued one.
     fn take_writes(&self) -> Option<Vec<RaftWrite>> {
         let mut waiting = self.waiting.lock();
         waiting.take_if(|it| it.writes.is_empty());
@@ -90,7 +93,7 @@ impl RestGate {
 }
 
 impl Instances {
-    /// The leader's state, if all is committed and every follower has it.
+    /// The state that this leader would rest with, if everything is committed and every follower holds the whole log.
     pub(crate) fn quiet_leader(&self, raft: &Instance) -> Option<Dormant> {
         let quiet = self.dormant_leader(raft)?;
         let is_level = (quiet.followers().iter())

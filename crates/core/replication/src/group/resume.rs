@@ -11,7 +11,8 @@ use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
 /// Whether the replica may keep leading in the term of its vote. If so, the whole log is committed and this function
-/// applies it, adding unstored states at segment bases to `checkpoints`. Blocks.
+/// applies it, and adds the state at each segment base that it passes to `checkpoints`, for the keeper to store.
+/// Blocks.
 pub(super) fn resume(
     log: &Log,
     vote: Option<Vote>,

@@ -1,4 +1,5 @@
-//! The disk space of a state group's commands, and what callers may ask about space.
+//! Reserves disk space for a state group's commands, and trims its log after deletions. Also has the public queries
+//! about disk space.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -15,20 +16,21 @@ use crate::raft::responder::Proposer;
 use crate::raft::shared::CommandTest;
 use crate::replication::Replication;
 
-/// The deletions of this long share one checkpoint.
+/// How long a trim is delayed, so that all deletions within this time share one checkpoint.
 const TRIM_DELAY: Duration = Duration::from_millis(500);
-/// The same while the leader's own disk takes records.
+/// How often the leader of a large state checks whether deletions call for a trim, even if its own disk has space.
 const TRIM_INTERVAL: Duration = Duration::from_secs(5);
-/// Such trims rewrite no more of the state than this. Each holds up commits, and outdates a snapshot in transit.
+/// Limits the rate at which the periodic trims rewrite the state. Each trim delays commits, and makes a snapshot in
+/// transit obsolete.
 const TRIM_BYTES_PER_SECOND: u64 = 512 << 10;
 
 impl Replication {
-    /// What each priority may still write to the disk. Asks the filesystem nothing.
+    /// The bytes that each priority may still write to the disk. Does not query the filesystem.
     pub fn headroom(&self) -> DiskHeadroom {
         self.directory().headroom()
     }
 
-    /// Like [`Replication::headroom`], after asking the filesystem. `None` if it does not answer.
+    /// Like [`Replication::headroom`], but queries the filesystem first. `None` if that query fails.
     pub fn measure_headroom(&self) -> Option<DiskHeadroom> {
         self.directory().measure_headroom()
     }
@@ -40,9 +42,10 @@ impl Replication {
 }
 
 impl GroupHandle {
-    /// Names the commands of a state group that have [`SpacePriority::Freeing`]; the others have
-    /// [`SpacePriority::Committing`]. `deletes` also names those that delete among other changes. Both are called
-    /// only when space is short or the state is large. Only the first call counts.
+    /// Sets the tests that classify a state group's commands. A command for which `frees` is true gets
+    /// [`SpacePriority::Freeing`]; any other gets [`SpacePriority::Committing`]. `deletes` must also be true for
+    /// commands that delete something among other changes. The tests run only when space is short or the state is
+    /// large. Only the first call has an effect.
     pub fn set_freeing_commands(&self, frees: CommandTest, deletes: CommandTest) {
         let group = &self.group;
         if group
@@ -56,8 +59,8 @@ impl GroupHandle {
         }
     }
 
-    /// Notes that clients write to this state group all the time. As a follower on a full disk it then lags, like a
-    /// partition, and leaves the ballast to the groups that delete.
+    /// Declares that clients write to this state group all the time. On a full disk, a follower of the group then lags
+    /// like a partition's follower, and leaves the ballast to the groups that delete data.
     pub fn mark_busy(&self) {
         (self.group.shared.commands().is_busy).store(true, Ordering::Relaxed);
     }
@@ -91,7 +94,8 @@ impl RaftGroup {
         })
     }
 
-    /// Has every replica store the state again. Otherwise a deletion frees nothing before the segment is full.
+    /// Schedules a trim: every replica stores the state again, and deletes the log before it. Otherwise a deletion
+    /// would free no space until the segment is full.
     fn trim_soon(self: &Arc<Self>) {
         if (self.shared.commands().is_trim_due).swap(true, Ordering::AcqRel) {
             return;
@@ -114,8 +118,9 @@ impl RaftGroup {
     }
 }
 
-/// Trims a large state after deletions, whatever the leader's space: a follower may lack some, and publishers are paused
-/// before a disk refuses records. A new leader trims once, because its predecessor may have been about to.
+/// Periodically trims the log of a large state after deletions, even if the leader has enough space: a follower may be
+/// short of space, and publishers are paused before a disk refuses records. A new leader trims once, because its
+/// predecessor may have had a trim pending.
 async fn trim_after_deletions(group: Weak<RaftGroup>) {
     let (mut known_term, mut pace) = (None, TrimPace::default());
     loop {
@@ -141,12 +146,13 @@ async fn trim_after_deletions(group: Weak<RaftGroup>) {
 #[derive(Default)]
 struct TrimPace {
     is_wanted: bool,
-    /// What may be rewritten by now; `None` before the first trim, which is not delayed.
+    /// The bytes of state that the rate limit allows to be rewritten now; `None` before the first trim, which is not
+    /// delayed.
     allowed_bytes: Option<u64>,
 }
 
 impl TrimPace {
-    /// Called once in each [`TRIM_INTERVAL`].
+    /// Whether to trim now. Must be called once per [`TRIM_INTERVAL`].
     fn is_due(&mut self, has_deleted: bool, state_bytes: u64) -> bool {
         self.is_wanted |= has_deleted;
         self.allowed_bytes = self

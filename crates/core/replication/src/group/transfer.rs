@@ -30,7 +30,7 @@ impl RaftGroup {
 
     /// Like [`RaftGroup::transfer_leadership`]; the caller holds `changing`.
     pub(super) async fn hand_over(&self, to: ReplicaId) -> Result<(), TransferError> {
-        // Waking takes a moment; a replacement after a failed handover may wait for disk space.
+        // Waking takes only a moment, but a restart after a failed transfer may wait for disk space, hence the timeout.
         let settled =
             tokio::time::timeout(self.settings.heartbeat_interval, self.instances.settled());
         if settled.await.is_err() {
@@ -59,7 +59,7 @@ impl RaftGroup {
             reason: error.to_string().into(),
         };
         let mut leadership = self.leadership.clone();
-        // Held to the end: hibernation would forget the transfer.
+        // The guard is held until the transfer ends, because hibernation would discard the transfer.
         let raft = self.instances.awake().await;
         let raft = raft.map_err(|error| stopped(&error))?;
         let triggered = raft.trigger().transfer_leader(to.get()).await;

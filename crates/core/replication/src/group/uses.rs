@@ -24,7 +24,7 @@ impl Uses {
         UseClaim(self)
     }
 
-    /// A use of the instance that `current` returns; `None` if it is closed to new users.
+    /// Claims the instance that `current` returns; `None` if it is closed to new users.
     pub(super) fn of(&self, current: impl FnOnce() -> Option<Arc<Instance>>) -> Option<InUse<'_>> {
         let claim = self.claim();
         let is_open = self.0.load(Ordering::Acquire) & CLOSED == 0;

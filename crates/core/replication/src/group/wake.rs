@@ -1,4 +1,5 @@
-//! Starts the Raft instance of a [hibernating](super::hibernate) group, with the lease that pulses have kept up.
+//! Wakes a [hibernating](super::hibernate) group: starts its Raft instance, and restores the lease that pulses have
+//! kept alive.
 
 use std::sync::Arc;
 
@@ -17,10 +18,10 @@ use crate::raft::types::commit_request;
 type Started = Result<Arc<Instance>, OpenGroupError>;
 
 impl Instances {
-    /// The running instance; wakes a resting or hibernating group first. Fails if the group has stopped or the instance does not
-    /// start.
+    /// The running instance; wakes a resting or hibernating group first. Fails if the group has stopped or the instance
+    /// does not start.
     pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
-        // A sole replica would otherwise shut the new instance down before this call has it.
+        // Claim first, or a sole replica would shut the new instance down again before this call gets hold of it.
         let _claim = self.uses.claim();
         self.ticks.end_ticket();
         self.rest_gate.open().await;
@@ -44,7 +45,8 @@ impl Instances {
         Ok(in_use)
     }
 
-    /// Boxed and not `async`: it is rarely needed, and would be part of every future that proposes something.
+    /// Wakes the group on its home core. Boxed rather than `async`, because this rarely needed future would otherwise
+    /// enlarge every future that proposes something.
     fn woken(self: Arc<Self>, needs_raft: bool) -> BoxFuture<'static, Result<(), OpenGroupError>> {
         let woken = async move {
             self.check_open()?;
@@ -80,7 +82,7 @@ impl Instances {
     }
 
     async fn start_follower(&self, dormant: &Dormant, leader: &DormantPeer) -> Started {
-        // The ticket confirms the leader, so it must end before the instance can vote.
+        // An open ticket confirms the leader, so it must end before the instance can vote for another.
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at, None);
@@ -109,7 +111,7 @@ impl Instances {
                 let matched = now.replication.as_ref();
                 matched.is_none_or(|all| known.iter().all(|one| all.get(&one.get()) == Some(&last)))
             });
-            // After the timeout, the remaining probes go to the followers.
+            // If the replay times out, the remaining probes are really sent to the followers.
             let _ = timeout(self.lease() / 4, replayed).await;
         }
         started

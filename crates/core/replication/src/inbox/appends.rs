@@ -33,12 +33,12 @@ pub(super) struct Appends {
     /// Appends in flight in Raft, in order.
     unanswered: VecDeque<InFlightAppend>,
     newest: Option<LastSubmitted>,
-    /// The vote of the newest append that was acknowledged, so the disk has it.
+    /// The vote of the newest acknowledged append. This vote is known to be on disk.
     synced_vote: Option<Vote>,
     space: FollowerSpace,
 }
 
-/// A stream of appends into an instance. It ends with the first one that the instance refuses.
+/// A stream of appends into an instance. The stream ends at the first append that the instance refuses.
 struct Feed {
     instance: Weak<Instance>,
     requests: LightSender<AppendEntriesRequest<Types>>,
@@ -56,7 +56,7 @@ struct InFlightAppend {
     _counted: Option<RequestGuard>,
 }
 
-/// The last entry of a contiguous run passed to Raft, with its end offset and vote.
+/// The last of the consecutive entries that were passed to Raft, with its end offset and its leader's vote.
 #[derive(Clone, Copy)]
 struct LastSubmitted {
     vote: Vote,
@@ -177,7 +177,7 @@ impl Appends {
         });
     }
 
-    /// Answers a heartbeat before the entries that the disk is syncing.
+    /// Answers a heartbeat without waiting for the earlier entries that the disk is still syncing.
     fn answer_before_sync(
         &self,
         heartbeat: AppendEntriesRequest<Types>,
@@ -210,7 +210,8 @@ impl Appends {
         });
     }
 
-    /// Validates the append against the local log and returns the entries for Raft, and how many of them are here already.
+    /// Validates the append against the local log. Returns the entries for Raft, and how many of them the log already
+    /// has.
     async fn check(
         &mut self,
         from: ReplicaId,
@@ -239,7 +240,7 @@ impl Appends {
             let known = entries.iter().take_while(is_here).count();
             return Ok((entries, known));
         }
-        // The appends in flight determine this one's position.
+        // Where this append joins the log depends on the appends in flight, so wait for them.
         self.answer_all().await;
         let known = match check::junction(append, &entries, &*self.shared).map_err(refused)? {
             Junction::Gap => {
@@ -296,7 +297,8 @@ impl Appends {
                             committed: next.committed,
                         };
                         self.instances.ticks.heard(next.came, Some(position));
-                        // A leader tells its commit index with a backlog even if it has no lease.
+                        // A leader sends its commit index with a backlog (entries that are all committed) even if it
+                        // has no lease. So a backlog does not prove that this follower is current.
                         let is_backlog = next.has_entries && *matched <= next.committed;
                         if !is_backlog {
                             self.shared.record_leader_commit(position, next.came);
@@ -347,7 +349,8 @@ pub(super) fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) 
     PeerReply::of_head(wire::encode_appended(&appended))
 }
 
-/// The offset that an entry at `index` must have: that of the one there, or the log's end.
+/// The base offset that an entry at `index` must have: the offset of the existing entry there, or else the log's end
+/// offset.
 async fn offset_at(log: &Log, index: LogIndex) -> std::io::Result<Offset> {
     let ends = log.ends();
     if index >= ends.end_index {

@@ -1,4 +1,5 @@
-//! Heartbeats that say nothing new, or arrive while the disk is still syncing entries.
+//! Answers heartbeats early: those that repeat the last request, and those that arrive while the disk is still syncing
+//! entries.
 //!
 //! openraft responds to an append only when all earlier entries are synced, and a heartbeat is an empty append. If the
 //! followers' disks stall for longer than the lease, the leader would refuse writes although they are reachable. But a
@@ -42,7 +43,8 @@ pub(super) fn answer_repeat(
     };
     let is_taken = request.entries.is_empty()
         && vote.leader_id.voted_for == from.get()
-        // The reply may confirm a read. Raft acts on no newer vote before it has begun to save it.
+        // The reply may confirm a read, so the vote must be current. Checking the saved vote is enough, because Raft
+        // does not act on a newer vote before it has begun to save it.
         && shared.keeps_vote(vote)
         && shared.newcomer.is_settled()
         && shared.log.failed().is_none()
@@ -75,7 +77,7 @@ pub(super) async fn answer(
         *state.vote_ref() == vote && renewed.is_some_and(|renewed| renewed >= given)
     });
     let is_renewed = tokio::select! {
-        // The heartbeat first: openraft takes requests in the order in which they are sent.
+        // Poll the heartbeat first, because openraft handles requests in the order in which they are sent.
         biased;
         answer = &mut synced => return answer,
         is_renewed = is_renewed => is_renewed.map_err(|error| error.to_string())?,

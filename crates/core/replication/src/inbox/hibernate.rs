@@ -1,4 +1,4 @@
-//! A leader asks its follower to hibernate or to rest. The request is also a heartbeat.
+//! Handles a leader's request that its follower hibernate or rest. The request also counts as a heartbeat.
 
 use std::sync::Arc;
 
@@ -57,7 +57,8 @@ fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
     }
 }
 
-/// Hands Raft a heartbeat that commits the whole log, and waits a moment for it to be applied. Whether Raft accepts it.
+/// Passes Raft a heartbeat that commits the whole log, and waits briefly for the log to be applied. Returns whether
+/// Raft accepted the heartbeat.
 async fn takes_heartbeat(
     instances: &Instances,
     appends: &mut Appends,

@@ -47,7 +47,7 @@ pub(super) async fn vote(
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
         return Err("the group hibernates, and its leader's lease has not expired".into());
     }
-    // First, or a pulse could renew the lease after this check.
+    // End the ticket first, or a pulse could renew the lease after the check below.
     group.instances.ticks.end_ticket();
     let (leader, _) = group.leader();
     if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
@@ -80,7 +80,7 @@ pub(super) async fn snapshot(
         return Err("malformed snapshot position".into());
     };
     let patience = snapshot_timeout(head.bytes);
-    // The wait ends, so that a group that is stuck on the disk does not stop the others.
+    // The wait has a timeout, so that a group that is stuck on the disk does not block the other groups' snapshots.
     let await_turn = || timeout(patience / 2, group.instances.installing.acquire());
     let _turn = OptionFuture::from((bytes.len() > SMALL_SNAPSHOT_BYTES).then(await_turn)).await;
     let state = bytes.slice(bytes.len() - state.len()..);
@@ -91,7 +91,7 @@ pub(super) async fn snapshot(
     }
     let applied = group.shared.last_applied();
     let committed = group.shared.last_committed();
-    // openraft asserts it, also in a release build.
+    // openraft would panic on such a snapshot, even in a release build.
     if committed.is_some_and(|here| last > here && last.index <= here.index) {
         return Err("the snapshot contradicts what is committed here".into());
     }
@@ -127,8 +127,8 @@ pub(super) async fn snapshot(
     Ok(PeerReply::of_head(wire::encode_installed(&response)))
 }
 
-/// Whether the settled records that a snapshot relies on are here; otherwise has them copied. Installing it first would
-/// drop acknowledged entries that nothing here replaces.
+/// Whether this replica has the settled records that a snapshot relies on. If not, starts copying them. Installing the
+/// snapshot first would drop acknowledged entries whose records are nowhere else on this replica.
 fn has_settled(group: &RaftGroup, leader: ReplicaId, snapshot: &[u8]) -> bool {
     let Some(end) = settled_end_of(snapshot) else {
         return true;
@@ -162,8 +162,8 @@ pub(super) async fn transfer(
     )))
 }
 
-/// Handles a state group command. One in `entries` was forwarded by a member, and only a leader accepts it. One in the
-/// head comes from a broker that is not yet a member, and any member proposes or forwards it.
+/// Handles a command for a state group. A command in `entries` was forwarded by a member, and only a leader accepts it.
+/// A command in the head comes from a broker that is not yet a member, and any member proposes or forwards it.
 pub(super) async fn propose(group: Arc<RaftGroup>, request: PeerRequest, reply: ReplySlot) {
     if !matches!(request.group, GroupId::State(_)) {
         return reply.refuse("only a state group takes commands");

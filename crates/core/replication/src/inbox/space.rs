@@ -1,8 +1,8 @@
 //! Reserves a follower's disk space.
 //!
 //! A follower that is short of space refuses entries and lags, so that its disk keeps the space for the groups that it
-//! leads. But no entry that frees space can commit behind one that a quorum refuses. So if the leader's commit index
-//! stands still, the follower takes uncommitted entries with the highest priority.
+//! leads. But an entry that frees space cannot commit while a quorum refuses an earlier entry. So if the leader's
+//! commit index stalls, the follower accepts uncommitted entries with the highest priority.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -18,7 +18,8 @@ use crate::raft::types::RaftLogId;
 
 const SMALL_ENTRY_BYTES: usize = 4096;
 
-/// How long the commit index must stand still, and how long the follower then counts as needed.
+/// How long the commit index must stall before this follower assumes that the quorum needs it, and how long that
+/// assumption lasts.
 const STALL: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
@@ -63,27 +64,29 @@ impl FollowerSpace {
     }
 }
 
-/// The log does not store priorities, so this is the highest that such entries usually have.
+/// Guesses the space priority of replicated entries. The log does not store priorities, so this returns the highest one
+/// that such entries usually have.
 fn priority_of(shared: &GroupShared, entries: &[Batch]) -> SpacePriority {
     let is_command = |batch: &Batch| batch.header().is_control();
     let is_small = |batch: &Batch| batch.total_bytes() <= SMALL_ENTRY_BYTES;
     let is_busy = || shared.commands().is_busy.load(Ordering::Relaxed);
     match entries.iter().all(is_command) {
         true if entries.iter().all(is_small) => match shared.is_state_group() && !is_busy() {
-            // A broker learns from these what to delete, and needs them to become ready after a start.
+            // A broker learns from these commands what to delete, and needs them to become ready after a start.
             true => SpacePriority::Freeing,
-            // Settlements and commits would use up the ballast.
+            // With `Freeing`, message acknowledgements and offset commits would use up the ballast.
             false => SpacePriority::Consuming,
         },
         true if shared.is_state_group() => SpacePriority::Committing,
         true => SpacePriority::Consuming,
-        // Its leader stops publishers for the fullest replica.
+        // A queue log's leader already stops publishers when its fullest replica runs short of space.
         false if shared.log.holds_messages() => SpacePriority::Moving,
         false => SpacePriority::Producing,
     }
 }
 
-/// The slack covers these, and they may free space.
+/// Whether this is a small internal entry other than a command. Such entries need no reservation: the disk's slack
+/// covers them, and they may free space.
 fn is_rafts_own(batch: &Batch) -> bool {
     batch.total_bytes() <= SMALL_ENTRY_BYTES
         && control::decode(batch).is_ok_and(|(kind, _)| kind != ControlKind::Command)

@@ -1,4 +1,4 @@
-//! A leader's heartbeats. A quiet partition rests instead, and a leader without a quorum falls silent.
+//! Sends a leader's heartbeats. A quiet partition rests instead, and a leader without a quorum pauses its heartbeats.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -16,10 +16,12 @@ use crate::raft::network::Withheld;
 use crate::raft::ticks::part_of;
 use crate::raft::wire::Hibernated;
 
-/// After a follower has not taken its ticket, the group does not try to rest for this many heartbeats.
+/// If a follower does not accept its ticket, the group waits this many heartbeat intervals before it tries to rest
+/// again.
 const RESTLESS_BEATS: u32 = 10;
 
-/// Without a quorum, silence and heartbeats alternate in phases of this many leases: enough for an election.
+/// A leader without a quorum alternates between silence and heartbeats. Each phase lasts this many leases, which is
+/// enough for an election.
 const PHASE_LEASES: u32 = 3;
 
 pub(super) async fn send(
@@ -31,7 +33,7 @@ pub(super) async fn send(
     let withheld = WithheldGuard(&instances.shared.links.withheld);
     let is_partition = matches!(instances.group(), GroupId::Log { .. });
     let mut rests_from = began + interval;
-    // Spreads groups with stretched intervals over the grid.
+    // A random first pause spreads the groups with stretched intervals over the heartbeat grid.
     let mut pause = part_of(interval);
     let since_start =
         |silence: Option<Duration>| began.elapsed().min(silence.unwrap_or(Duration::MAX));
@@ -49,10 +51,12 @@ pub(super) async fn send(
         }
         let (silence, lease) = (instances.quorum_silence(), instances.lease());
         let is_silent = !is_only_voter && is_silent_after(since_start(silence), lease);
-        // The whole silence counts here, because waking renews no lease.
+        // The commit index is withheld based on the whole silence, including the time before this task began, because
+        // waking does not renew the lease.
         withheld.set(is_silent, is_partition && silence >= Some(lease));
         if !is_silent && !has_written {
-            // openraft skips it right after an answer, also a local one. The keeper reports a stopped instance.
+            // openraft skips the heartbeat right after a response, even a replayed one. An error is ignored, because
+            // the keeper reports a stopped instance.
             let _ = raft.trigger().heartbeat().await;
         }
         sleep_until(instances.pulses.grid.within(pause)).await;
@@ -60,21 +64,22 @@ pub(super) async fn send(
     }
 }
 
-/// A leader that can send but not receive must stop its heartbeats, or no other is elected. openraft's own rule would
-/// take a rest for the loss of the quorum.
+/// Whether a leader that no quorum has confirmed for `unconfirmed` is in a silent phase. A leader that can send but not
+/// receive must stop its heartbeats, or no other leader is ever elected. openraft's own rule for this would mistake a
+/// rest for the loss of the quorum.
 fn is_silent_after(unconfirmed: Duration, lease: Duration) -> bool {
     let phase = (lease * PHASE_LEASES).as_nanos().max(1);
     (unconfirmed.checked_sub(lease)).is_some_and(|over| (over.as_nanos() / phase).is_multiple_of(2))
 }
 
-/// Whether every follower holds one.
+/// Offers each follower a ticket for a rest. Returns whether all of them hold one.
 async fn issue_tickets(instances: &Instances, quiet: &Dormant) -> bool {
     let asked = (quiet.followers().iter())
         .map(|one| tickets::offer(instances, RequestKind::Rest, quiet, one));
     (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsTicket)))
 }
 
-/// Withholds nothing once the leadership ends.
+/// Stops withholding heartbeats and the commit index when the leadership ends.
 struct WithheldGuard<'a>(&'a Withheld);
 
 impl WithheldGuard<'_> {

@@ -1,7 +1,8 @@
 //! How long a group must be idle before it hibernates.
 //!
-//! Waking costs ten times as much as a write. With a fixed time, a broker that is slow to get round its partitions would wake
-//! one for every write, and so never recover. A group that is woken soon therefore waits longer the next time.
+//! Waking costs ten times as much as a write. With a fixed idle time, an overloaded broker that is slow to return to
+//! each partition would have to wake a partition for every write, and would never recover. So a group that is woken
+//! soon after it hibernated stays awake longer the next time.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::settings::ReplicationSettings;
 pub(super) struct IdleTime {
     pub(super) usual: Duration,
     long: Duration,
-    /// An instance that starts before this gets the long time.
+    /// An instance that starts before this moment gets the `long` idle time.
     soon_until: Option<Instant>,
 }
 
@@ -25,7 +26,7 @@ impl IdleTime {
         }
     }
 
-    /// The time for an instance that starts now.
+    /// The idle time for an instance that starts at `now`.
     pub(super) fn at(&self, now: Instant) -> Duration {
         match self.soon_until {
             Some(until) if now < until => self.long,
@@ -33,8 +34,8 @@ impl IdleTime {
         }
     }
 
-    /// Notes the end of an instance that had the time `had`. The long time shortens the hibernation after it, so that one says
-    /// nothing about the group's use.
+    /// Records the end of an instance whose idle time was `had`. The long idle time shortens the hibernation that
+    /// follows it, so an early wake-up from that hibernation says nothing about the group's use.
     pub(super) fn end(&mut self, had: Duration, now: Instant) {
         self.soon_until = (had == self.usual).then(|| now + self.long);
     }

@@ -1,5 +1,5 @@
-//! Starts an election when openraft's timer would not, or too late: a hibernating group's leader is silent, or the
-//! timeouts are stretched and the leader's broker is lost.
+//! Starts an election when openraft's timer would start none, or would start it too late: a hibernating group's leader
+//! is silent, or the timeouts are stretched and the leader's broker is lost.
 //!
 //! Thousands of groups can lose their leader at once. So each broker limits concurrent elections, and a group's
 //! followers stand one after another to avoid split votes. Waiting for that limit can undo their order, so a few votes
@@ -23,7 +23,8 @@ use crate::pulse::Contact;
 /// Limit on concurrent elections of this kind per broker.
 pub(crate) const CAMPAIGNS_MAX: usize = 64;
 
-/// Watches each leader of a partition that `replica` follows.
+/// Watches the successive leaders of a partition while `replica` follows them, and stands for election when a leader
+/// fails.
 pub(super) async fn watch_leaders(
     instances: &Arc<Instances>,
     replica: ReplicaId,
@@ -70,7 +71,7 @@ impl<'a> Successor<'a> {
         };
         let followers = || now.members.voters.iter().filter(|one| **one != leader);
         let position = followers().position(|one| *one == replica)?;
-        // Spreads a broker's leaderships over the others.
+        // Rotating the order by a hash of the group spreads a lost broker's leaderships over the other brokers.
         let turn = (crc32fast::hash(&group.encode()) >> 8) as usize;
         let others = followers().filter(|one| **one != replica);
         Some(Self {
@@ -81,7 +82,7 @@ impl<'a> Successor<'a> {
         })
     }
 
-    /// Sets no timer while the leader is healthy.
+    /// Stands for election whenever that is due. Sets no timer while the leader is healthy.
     async fn watch(self) -> Infallible {
         loop {
             let (alarm, changed) = (
@@ -104,12 +105,13 @@ impl<'a> Successor<'a> {
         }
     }
 
-    /// How long this replica leaves to the followers before it.
+    /// The extra delay that lets the followers of lower rank stand first.
     fn turn(&self) -> Duration {
         self.instances.pulses.settings.election_timeout / 3 * self.rank
     }
 
-    /// How long until this replica stands, unless the leader is heard before.
+    /// The time until this replica stands for election, unless it hears from the leader first; `None` if no election is
+    /// pending.
     fn due_in(&self) -> Option<Duration> {
         let instances = self.instances;
         let timeout = instances.pulses.settings.election_timeout;
@@ -123,17 +125,18 @@ impl<'a> Successor<'a> {
         let lost = self.leader.lost_for();
         let lost = lost
             .filter(|_| instances.is_stretched() && !instances.shared.newcomer.is_new())
-            // After that openraft's timer is in charge.
+            // For a running instance, openraft's own timer takes over once the stretched timeout has passed.
             .filter(|lost| dormant.is_some() || *lost < instances.election_timeout)
             .map(|lost| (timeout + turn).saturating_sub(lost.min(silence)));
         silent.into_iter().chain(lost).min()
     }
 
-    /// Begins with a pre-vote. Once that is granted the leadership changes, and this future is dropped.
+    /// Stands for election, beginning with a pre-vote. Once the pre-vote is granted the leadership changes, and the
+    /// caller drops this future.
     async fn stand(&self) {
         let instances = self.instances;
         let pause = instances.pulses.settings.election_timeout / 2;
-        // An election that cannot be won now must not hold up others.
+        // An election that cannot be won now takes no permit, so that it does not delay other elections.
         let reached = self.others.iter().filter(|one| one.has_session()).count();
         let can_win = reached > self.others.len() / 2;
         let turn = OptionFuture::from(can_win.then(|| instances.campaigns.acquire())).await;
@@ -150,8 +153,8 @@ impl<'a> Successor<'a> {
         sleep(pause).await;
     }
 
-    /// Repeats this replica's undecided campaign to succeed a lost leader. Only once: the votes may just be slow, and
-    /// then need the stretched timeout.
+    /// Stands once more if this replica's election to succeed a lost leader is still undecided. There is only one
+    /// repeat, because the votes may just be slow, and then need the stretched timeout.
     async fn stand_again(self) -> Infallible {
         sleep(self.instances.pulses.settings.election_timeout + self.turn()).await;
         if self.leader.lost_for().is_some()

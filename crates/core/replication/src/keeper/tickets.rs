@@ -19,7 +19,7 @@ pub(super) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infal
     loop {
         let followers = dormant.followers().iter();
         select_all(followers.map(|one| Box::pin(keep_one(instances, dormant, one)))).await;
-        // If that succeeds, the keeper drops this future.
+        // If the group wakes, the keeper drops this future. Otherwise the loop retries after a pause.
         drop(instances.awake().await);
         Box::pin(sleep(instances.election_timeout)).await;
     }
@@ -34,13 +34,13 @@ impl Drop for EndTickets<'_> {
     }
 }
 
-/// Returns once the group needs a running leader.
+/// Keeps one follower supplied with tickets. Returns once the group needs a running leader.
 async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) {
     loop {
         let is_held = tokio::select! {
             is_held = Box::pin(issue(instances, dormant, follower)) => is_held,
-            // Only a running leader without a quorum falls silent. Pulses would keep its last followers from electing
-            // another.
+            // Wake if the quorum is lost, because only a running leader then pauses its heartbeats. Pulses would keep
+            // the remaining followers from electing another leader.
             () = Box::pin(loses_quorum(instances, dormant)), if dormant.followers().len() > 2 => false,
         };
         if !is_held {
@@ -56,7 +56,8 @@ async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
     }
 }
 
-/// Tries until the follower holds a ticket. False if it has another log or vote, or its version cannot hibernate.
+/// Retries until the follower holds a ticket. Returns false if the follower has a different log or vote, or runs a
+/// version that cannot hibernate.
 async fn issue(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) -> bool {
     loop {
         match offer(instances, RequestKind::Hibernate, dormant, follower).await {

@@ -14,31 +14,34 @@ use crate::raft::proposal::{ApplyResult, Proposal};
 use crate::recovery::settled::SettledCopier;
 use crate::{AppendConditions, CleaningOrder, CleaningState, OtherReplicas, ProposeError};
 
-/// How long a replica that copies from this one may take to ask for the next part, and after the last to get the snapshot.
+/// How long a replica that copies settled records from this one may take to ask for the next part. `INSTALL_WAIT` is
+/// how long it may take, after the last part, to get the snapshot.
 const NEXT_PART_WAIT: Duration = Duration::from_secs(60);
 const INSTALL_WAIT: Duration = Duration::from_secs(3);
 
-/// What the cleaner has reported of one replica since it was opened.
+/// The cleaner's report on one replica, covering the time since the replica was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CleanerReport {
-    /// The number of the last order that is carried out, with its old files deleted.
+    /// The number of the last order that has been carried out, including the deletion of its old files.
     pub completed: u64,
-    /// Since when there has been work left.
+    /// Since when the cleaner has had unfinished work; `None` if it has none.
     pub behind_since: Option<Instant>,
-    /// What that work waits for, or why it failed.
+    /// What the unfinished work is waiting for, or why it failed.
     pub problem: Option<String>,
 }
 
-/// What only compacted partitions need.
+/// A replica's local compaction state. Only compacted partitions allocate it.
 #[derive(Default)]
 pub(crate) struct LocalCleaning {
     report: CleanerReport,
-    /// The furthest part that each other replica has copied, and until when its next step is expected.
+    /// For each replica that copies settled records from this one: its furthest progress, as the copy's end and the
+    /// next offset, and the deadline for its next step.
     lent: BTreeMap<ReplicaId, ((Offset, Offset), Instant)>,
 }
 
 impl LocalCleaning {
-    /// A copy that keeps failing makes no progress, and so holds up nothing.
+    /// Records that a part was sent to replica `to`. Only progress extends the deadline, so a copy that keeps failing
+    /// does not delay cleaning.
     pub(crate) fn record_lent(&mut self, to: ReplicaId, wanted: WantedPart, next_offset: Offset) {
         let progress = (wanted.reach, next_offset);
         if wanted.extends
@@ -70,7 +73,8 @@ impl LogGroup {
             || self.cleaning().is_some()
     }
 
-    /// Returns the order's number once it and all before it are on a quorum's disks. Every member must read such entries.
+    /// Replicates a cleaning order. Returns the order's number once its entry and all earlier entries are on a quorum's
+    /// disks. Every member must run a version that can read such entries.
     #[boxed]
     pub async fn order_cleaning(&self, order: CleaningOrder) -> Result<u64, ProposeError> {
         let term = self.group.serving_term()?;
@@ -84,7 +88,7 @@ impl LogGroup {
         }
     }
 
-    /// Commits a batch without a producer, also on a disk that is full for producers.
+    /// Commits a batch that has no producer id, even if the disk is too full for producers.
     #[boxed]
     pub async fn write_tombstone(&self, batch: Batch) -> Result<(), ProposeError> {
         let size = batch.total_bytes() as u64;
@@ -105,7 +109,7 @@ impl LogGroup {
         self.log().settled_end().max(self.ends().log_start)
     }
 
-    /// The bytes of the segments that have such offsets.
+    /// The total size of the segments that hold offsets from [`LogGroup::dirty_from`] on.
     pub fn dirty_bytes(&self) -> u64 {
         let (from, segments) = (self.dirty_from(), self.log().unsettled_segments());
         let dirty = segments
@@ -114,7 +118,7 @@ impl LogGroup {
         dirty.map(|it| it.bytes).sum()
     }
 
-    /// Has the segments deleted whose offsets are settled.
+    /// Asks the keeper to delete the segments whose offsets are all settled.
     pub fn purge_settled(&self) {
         self.group.shared.keeper.notify_one();
     }
@@ -126,13 +130,13 @@ impl LogGroup {
         local.is_some_and(|it| it.lock().lent.values().any(|(_, until)| now < *until))
     }
 
-    /// The last report.
+    /// The cleaner's last report for this replica.
     pub fn cleaner_report(&self) -> CleanerReport {
         let local = self.group.shared.cleaning.get();
         local.map(|it| it.lock().report.clone()).unwrap_or_default()
     }
 
-    /// Replaces the report.
+    /// Replaces the cleaner's report for this replica.
     pub fn set_cleaner_report(&self, report: CleanerReport) {
         self.group.shared.local_cleaning().report = report;
     }

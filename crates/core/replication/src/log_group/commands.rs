@@ -41,7 +41,8 @@ impl LogGroup {
     /// Either entry may be committed without the other, and a plain [`LogGroup::propose`] may come between them, so the
     /// command must identify its batch. Both take disk space with `priority`.
     ///
-    /// A sole replica commits a transient command without a sync, so a power cut may undo it until a later entry is synced.
+    /// A sole replica commits a transient command without a sync, so a power cut may undo it until a later entry is
+    /// synced.
     ///
     /// # Errors
     /// Nothing was written. A command that the attached machine cannot decode is refused as [`ProposeError::Stopped`].
@@ -62,7 +63,8 @@ impl LogGroup {
         let command_bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let ((term, bytes), is_transient) = match group.admit_now(batch_bytes + command_bytes) {
             Ok(admitted) => (admitted, is_transient),
-            // The state by which the caller has judged may change meanwhile.
+            // The caller judged the command transient by the current state, which may change during this wait. So the
+            // command is synced.
             Err(_) => (group.admit(batch_bytes + command_bytes).await?, false),
         };
         let log = self.log();
@@ -94,7 +96,8 @@ impl LogGroup {
     }
 
     /// The entries that precede a partition's first command. An empty command attaches the machine, so that it sees the
-    /// first batch. A log start entry gives it the log start: a replica's own depends on its snapshot.
+    /// first batch. A log start entry then gives the machine the same log start on every replica, because a replica's
+    /// local log start depends on its snapshot.
     fn attaching_entries(&self, priority: SpacePriority) -> Result<Vec<Proposal>, NoSpace> {
         if self.group.shared.has_attached() {
             return Ok(Vec::new());
@@ -124,8 +127,8 @@ impl LogGroup {
         applied.machine.attached().is_some()
     }
 
-    /// Changes after commands or a log start were applied to the attached machine, and after a snapshot is installed.
-    /// For batches, see [`LogGroup::watch`].
+    /// A receiver that is notified after commands or a log start were applied to the attached machine, and after a
+    /// snapshot is installed. For batches, see [`LogGroup::watch`].
     pub fn attached_changes(&self) -> watch::Receiver<u64> {
         self.group.shared.commands().applied.subscribe()
     }

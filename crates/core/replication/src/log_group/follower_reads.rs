@@ -2,8 +2,8 @@
 //!
 //! A follower is *current* if it has applied all that its leader had committed less than a lease ago. So its reads are
 //! about as fresh as those of a leader that has just been replaced. A leader whose own lease has ended
-//! [withholds](crate::raft::network::Withheld) its commit index, except from a backlog. So a follower that gets nothing but
-//! entries that are already committed is not current.
+//! [withholds](crate::raft::network::Withheld) its commit index, except from a backlog. So a follower that gets nothing
+//! but entries that are already committed is not current.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,27 +25,28 @@ use crate::raft::types::RaftLogId;
 
 const APPLIED_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Election timeouts for which a follower stays current if it is cut off together with its leader: two until that
-/// leader's pulses to the others fail, and a lease. The others have a quorum only in a group of more than three.
+/// For how many election timeouts a follower can stay current if it is cut off together with its leader: two until that
+/// leader's pulses to the other replicas fail, plus a lease. Only in a group of more than three can the other replicas
+/// form a quorum meanwhile.
 const CUT_OFF_TIMEOUTS: u32 = 3;
 
-/// One group's state, for either role.
+/// One group's state for follower reads. It covers both the leader's and the follower's side.
 #[derive(Default)]
 pub(crate) struct FollowerReads {
     commits: Mutex<LeaderCommits>,
-    /// The term in which this follower has asked for each commit.
+    /// The term in which this follower has asked its leader to send every commit at once.
     asked_in: Mutex<Option<u64>>,
-    /// The term in which each follower has asked this leader.
+    /// The followers that have asked this leader to send every commit at once, each with the term of its request.
     watchers: Mutex<BTreeMap<ReplicaId, u64>>,
 }
 
 #[derive(Default)]
 struct LeaderCommits {
-    /// Heartbeats overtake appends, so the last request need not have the highest.
+    /// The highest commit index received. Heartbeats overtake appends, so the last request need not carry the highest.
     highest: Option<RaftLogId>,
-    /// A commit index that may not be applied yet, and when it was last the highest.
+    /// A commit index that may not be applied yet, and the last time at which it was still the highest.
     awaited: Option<(Option<RaftLogId>, Instant)>,
-    /// That time for the one before, which is applied.
+    /// The last time at which an earlier, already applied commit index was still the highest.
     reached: Option<Instant>,
 }
 
@@ -80,7 +81,7 @@ impl FollowerReads {
 impl GroupShared {
     /// Notes the commit index of an accepted request that arrived at `at`.
     pub(crate) fn record_leader_commit(&self, told: FollowerPosition, at: Instant) {
-        // Until then a new leader may not know all that is committed.
+        // A new leader may not know everything that is committed until it has committed an entry of its own term.
         if told
             .committed
             .is_some_and(|it| *it.leader_id == told.vote.leader_id.term)
@@ -110,7 +111,8 @@ impl LogGroup {
             && group.stopped().is_none()
     }
 
-    /// Has the leader send this follower each commit at once, and not with the next batch or heartbeat.
+    /// Asks the leader to send this follower each new commit index at once, instead of with the next batch or
+    /// heartbeat.
     pub fn watch_commits(&self) {
         let (Some(leader), term) = self.leader() else {
             return;
@@ -122,14 +124,15 @@ impl LogGroup {
         let links = self.group.shared.links.clone();
         let asked = self.ask(leader, RequestKind::WatchCommits);
         process::spawn_on(self.runtime(), async move {
-            // An older leader refuses for good.
+            // Ask again after a failure, but not after a refusal: a leader of an older version always refuses.
             if !matches!(asked.await, Ok(_) | Err(PeerCallError::Refused { .. })) {
                 *links.follower_reads.asked_in.lock() = None;
             }
         });
     }
 
-    /// Waits until each of these followers has applied what this leader has, or is no longer current.
+    /// Waits until each of `followers` has applied everything that this leader has applied, or can no longer be
+    /// current.
     #[boxed]
     pub async fn await_followers(&self, followers: &[ReplicaId]) {
         let end = self.group.shared.applied.read().position.next().get();

@@ -14,7 +14,8 @@ impl LogGroup {
     /// Returns once the marker, or an earlier copy of it, is on a quorum's disks.
     #[boxed]
     pub async fn write_marker(&self, marker: TransactionMarker) -> Result<(), ProposeError> {
-        // Without this, a log that is slower than the caller's timeout would never be seen to succeed.
+        // Succeed at once if an earlier copy is applied. Otherwise, on a log that is slower than the caller's timeout,
+        // every retry would time out too.
         let ended = self.producer(marker.producer.id).and_then(|it| it.ended);
         let is_repeated = marker.number.is_some() && marker.number <= ended;
         if is_repeated && !planted::has(Bug::AppendRepeatedMarkers) {

@@ -42,7 +42,8 @@ struct Inner {
 }
 
 impl SimulatedProcess {
-    /// A process whose blocking calls take no time, until that is changed.
+    /// Creates a process whose blocking calls take no time, until [`set_device_delay`](Self::set_device_delay) is
+    /// called.
     pub fn new(seed: u64) -> Self {
         let inner = Inner {
             chance: seed,
@@ -58,7 +59,7 @@ impl SimulatedProcess {
         }
     }
 
-    /// Spawns a task that belongs to it. Once it is killed, the task never runs.
+    /// Spawns a task that belongs to this process. If the process has been killed, the task never runs.
     #[track_caller]
     pub fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
@@ -88,12 +89,12 @@ impl SimulatedProcess {
         act()
     }
 
-    /// Suspends its tasks and their timers until [`resume`](Self::resume), like SIGSTOP.
+    /// Suspends the process's tasks and their timers until [`resume`](Self::resume), like SIGSTOP.
     pub fn pause(&self) {
         self.inner.lock().paused = true;
     }
 
-    /// Resumes its tasks. The clock kept running during the pause.
+    /// Resumes the process's tasks. The clock kept running during the pause.
     pub fn resume(&self) {
         let waiting = {
             let mut inner = self.inner.lock();
@@ -103,7 +104,7 @@ impl SimulatedProcess {
         waiting.into_iter().for_each(Waker::wake);
     }
 
-    /// None of its tasks runs again. What they own is dropped soon.
+    /// Kills the process. None of its tasks runs again, and the values that they own are dropped soon after.
     pub fn kill(&self) {
         let tasks = {
             let mut inner = self.inner.lock();
@@ -114,12 +115,12 @@ impl SimulatedProcess {
         tasks.iter().for_each(AbortHandle::abort);
     }
 
-    /// How long a blocking call takes from now on, before it acts and after it.
+    /// Sets the range of the random delay that a blocking call takes, once before it acts and once after.
     pub fn set_device_delay(&self, delay: Range<Duration>) {
         self.inner.lock().device_delay = delay;
     }
 
-    /// Waits as long as a device takes.
+    /// Sleeps for a random device delay.
     pub async fn device_delay(&self) {
         let delay = {
             let mut inner = self.inner.lock();
@@ -155,7 +156,7 @@ impl Inner {
 /// A task of a simulated process.
 struct SimulatedTask<T> {
     process: SimulatedProcess,
-    /// Erased, so that the task's code is compiled once, and tokio's once for each type of output.
+    /// Type-erased, so that the task's code is compiled once, and tokio's code once for each output type.
     task: Option<BoxFuture<'static, T>>,
 }
 
@@ -186,7 +187,7 @@ impl<T> Drop for SimulatedTask<T> {
     }
 }
 
-/// While it lives, the thread acts as a process.
+/// While this guard lives, the thread runs as a simulated process.
 struct Entered {
     before: Option<SimulatedProcess>,
 }

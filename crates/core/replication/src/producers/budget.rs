@@ -1,7 +1,7 @@
 //! Bounds the producers that all partitions of a data directory remember together.
 //!
-//! Replicas must remember the same producers, so none can forget one for lack of its own memory. Instead a leader proposes
-//! no batch of an unknown producer while its directory is at the limit.
+//! Replicas must remember the same producers, so a replica cannot evict a producer just because its own memory is
+//! short. Instead a leader proposes no batch of an unknown producer while its directory is at the limit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,7 +49,8 @@ impl ProducerBudget {
         self.remembered.load(Ordering::Relaxed) >= self.limit
     }
 
-    /// Also logs the refusal, because Kafka's clients retry it without showing its message.
+    /// Builds the error and logs it, at most once per `WARN_INTERVAL`, because Kafka clients retry it without showing
+    /// its message.
     pub(crate) fn refuse(&self) -> TooManyProducers {
         let (limit, mut warned_at) = (self.limit, self.warned_at.lock());
         if warned_at.is_none_or(|warned_at| warned_at.elapsed() >= WARN_INTERVAL) {
@@ -63,7 +64,7 @@ impl ProducerBudget {
     }
 }
 
-/// One replica's producers, which count against the budget until this is dropped.
+/// The number of producers that one replica remembers. They count against the budget until this share is dropped.
 pub(crate) struct ProducerShare {
     pub(crate) budget: Arc<ProducerBudget>,
     counted: AtomicU64,
@@ -77,7 +78,7 @@ impl ProducerShare {
         }
     }
 
-    /// All cores read the sum for each batch, so it is written only when it changes.
+    /// Sets this replica's count. All cores read the sum for each batch, so the sum is written only when it changes.
     pub(crate) fn set(&self, producers: usize) {
         let now = producers as u64;
         let before = self.counted.swap(now, Ordering::Relaxed);

@@ -1,12 +1,14 @@
 //! The transactions of a partition's producers.
 //!
-//! A batch opens one only with the number that its coordinator has named. The coordinator names it once this partition's
-//! membership is committed, so a marker with that number will come. If the marker is first, the batch is refused;
-//! otherwise the marker ends it. So no transaction hangs, however long a batch or a marker is delayed.
+//! A batch opens a transaction only under the number that its coordinator has given it. The coordinator gives the
+//! number only after it has committed that this partition is part of the transaction, so a marker with that number will
+//! come. If the marker arrives first, the batch is refused; otherwise the marker ends the transaction. So no
+//! transaction hangs, however long a batch or a marker is delayed.
 //!
-//! In Kafka's old protocol a producer keeps its epoch from one transaction to the next, and after an abort librdkafka uses
-//! the sequence numbers of its unanswered batches again. Such a batch may be in the log before the marker, or arrive
-//! after it. So a batch is a retry only of one after the marker with the same records; otherwise its transaction fails.
+//! In Kafka's old protocol a producer keeps its epoch from one transaction to the next, and after an abort librdkafka
+//! uses the sequence numbers of its unanswered batches again. Such a batch may be in the log before the marker, or
+//! arrive after it. So a batch with a used sequence number counts as a retry only if the original comes after the
+//! marker and has the same records. Otherwise the batch is refused, and its transaction fails.
 
 use bytes::{Buf, BufMut, BytesMut};
 use model::batch::{BatchHeader, ProducerStamp, TransactionMarker};
@@ -19,46 +21,48 @@ use super::{
 };
 use crate::answer::ProduceRefusal;
 
-/// Their producers cannot be evicted.
+/// Limit on a partition's open transactions. It is below `PRODUCERS_MAX`, because their producers cannot be evicted.
 pub(crate) const OPEN_TRANSACTIONS_MAX: usize = PRODUCERS_MAX / 2;
 
-/// What is known of a batch's transaction before its partition judges it.
+/// The facts about a batch's transaction that the partition needs in order to accept or refuse the batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionTerms {
-    /// The transaction that the batch may open, as its coordinator has named it.
+    /// The number of the transaction that the batch may open, as given by its coordinator.
     pub number: Option<TransactionNumber>,
     /// Whether each transaction of the producer has its own epoch, and so begins at sequence 0 (KIP-890).
     pub has_own_epoch: bool,
 }
 
-/// What a partition knows of a producer.
+/// A partition's view of one producer.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerOverview {
     pub producer: ProducerIdAndEpoch,
-    /// `None` if it has written no record in this epoch.
+    /// The sequence of the producer's last record; `None` if it has written no record in this epoch.
     pub last_sequence: Option<i32>,
-    /// The base offset of its last batch or marker.
+    /// The base offset of the producer's last batch or marker.
     pub last_offset: Offset,
-    /// The first offset of its open transaction.
+    /// The first offset of the producer's open transaction.
     pub open_from: Option<Offset>,
-    /// Its last transaction with a marker here.
+    /// The producer's last transaction that has a marker in this partition.
     pub ended: Option<TransactionNumber>,
 }
 
 /// The part of a producer's state that only transactions need.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProducerTransactions {
-    /// The first offset of its open transaction.
+    /// The first offset of the producer's open transaction.
     pub(super) open_from: Option<Offset>,
-    /// Its last transaction with a marker here.
+    /// The producer's last transaction that has a marker in this partition.
     ended: Option<TransactionNumber>,
     last_marker: Option<Offset>,
-    /// The headers of its recent batches after `last_marker`, which a retry's records are compared with. Not stored.
+    /// The headers of the recent batches after `last_marker`, to check that a retry has the same records. Checkpoints
+    /// do not store them.
     headers: Vec<BatchHeader>,
 }
 
-/// Compares what is stored: a replica that has started from a checkpoint lacks some headers.
+/// Compares only the fields that checkpoints store, because a replica that started from a checkpoint lacks some
+/// headers.
 impl PartialEq for ProducerTransactions {
     fn eq(&self, other: &Self) -> bool {
         self.open_from == other.open_from
@@ -82,7 +86,8 @@ impl TrackedProducer {
         self.transactions.as_ref()?.last_marker
     }
 
-    /// Keeps the header of the batch that was just added to `batches`, and drops those of batches that have left.
+    /// Keeps the header of the batch that was just added to `batches`, and drops the headers of batches no longer in
+    /// it.
     pub(super) fn keep_header(&mut self, header: &BatchHeader) {
         let transactions = self.transactions.as_mut();
         let Some(transactions) = transactions.filter(|it| it.last_marker.is_some()) else {
@@ -100,7 +105,7 @@ impl TrackedProducer {
         headers.find(|kept| kept.base_offset() == batch.base_offset)
     }
 
-    /// Whether the batch begins at a sequence number that other records have taken, or may have.
+    /// Whether the batch begins at a sequence number that different records have used, or may have used.
     fn reuses_sequence(
         &self,
         header: &BatchHeader,
@@ -240,7 +245,8 @@ impl Producers {
             .filter(|(_, it)| it.open_from().or(it.last_marker()).is_some())
     }
 
-    /// `u32 producers, each: u64 id, i64 first open offset, i64 last ended number, i64 last marker's offset`; -1: none.
+    /// Writes `u32 producers, each: u64 id, i64 first open offset, i64 last ended number, i64 last marker's offset`,
+    /// with -1 for none.
     pub(crate) fn encode_transactions(&self, bytes: &mut BytesMut) {
         bytes.put_u32(u32::try_from(self.transactional().count()).unwrap_or(u32::MAX));
         for (id, producer) in self.transactional() {

@@ -20,7 +20,7 @@ use crate::settings::ReplicationSettings;
 /// After this long without a connection, a contact that no group uses is removed.
 const REMOVE_AFTER: Duration = Duration::from_secs(60);
 
-/// A pulse leaves this long after the heartbeats of the groups that are awake are due, and takes them along.
+/// A pulse is sent this long after the heartbeats of the awake groups are due, so that they all leave in one write.
 const AFTER_HEARTBEATS: Duration = Duration::from_millis(2);
 
 pub(crate) struct Contact {
@@ -39,9 +39,9 @@ pub(crate) struct Contact {
 struct ContactState {
     outgoing: Outgoing,
     incoming: Option<Arc<PulseSession>>,
-    /// When the broker last sent or answered anything here.
+    /// When the broker last sent a pulse, or answered or refused one.
     alive: Instant,
-    /// When it last answered a pulse, or the first one was due.
+    /// When the broker last answered or refused a pulse or, until then, when sending began.
     answered: Instant,
     is_silent: bool,
     is_lost: bool,
@@ -101,7 +101,7 @@ impl Contact {
         state.is_lost.then(|| state.alive.elapsed())
     }
 
-    /// Time since the broker last answered a pulse; `None` if it is sent none.
+    /// Time since the broker last answered a pulse; `None` if no pulses are sent to it.
     pub(super) fn unanswered_for(&self) -> Option<Duration> {
         let sends = self.sends.load(Ordering::Acquire);
         sends.then(|| self.state.lock().answered.elapsed())
@@ -120,7 +120,7 @@ impl Contact {
         }
     }
 
-    /// This side of a ticket that the broker has issued; `None` if it has ended.
+    /// Opens the follower's side of a ticket that the other broker has issued; `None` if the ticket has ended.
     pub(crate) fn accept(&self, id: TicketId) -> Option<Ticket> {
         let session = self.state.lock().incoming.clone();
         session
@@ -128,7 +128,7 @@ impl Contact {
             .accept(id.number)
     }
 
-    /// Takes a pulse, and returns its answer.
+    /// Handles an incoming pulse, and returns the answer.
     pub(super) fn receive(&self, pulse: &Pulse) -> Pulse {
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -139,7 +139,7 @@ impl Contact {
         let is_first = state.incoming.is_none();
         let new = || PulseSession::new(pulse.session);
         let session = state.incoming.get_or_insert_with(new);
-        // In this order: a ticket that is not reported has been renewed.
+        // Renew before reporting, so that every ticket that the answer does not report as ended has been renewed.
         session.renew(&pulse.ended, now);
         Pulse {
             session: pulse.session,
@@ -148,7 +148,7 @@ impl Contact {
         }
     }
 
-    /// True for the first caller, which must call [`run`](Self::run).
+    /// Returns true only for the first caller, which must then call [`run`](Self::run).
     pub(super) fn begins_to_send(&self) -> bool {
         let mut state = self.state.lock();
         let is_first = !self.sends.swap(true, Ordering::AcqRel);
@@ -158,7 +158,7 @@ impl Contact {
         is_first
     }
 
-    /// Sends pulses and raises alarms, until the broker has been lost for long and `is_removed`.
+    /// Sends pulses and raises alarms, until the broker has been lost for `REMOVE_AFTER` and `is_removed` returns true.
     pub(super) async fn run(&self, peers: &dyn Peers, is_removed: impl Fn() -> bool) {
         let watch = async {
             while !(self.lost_for() > Some(REMOVE_AFTER) && is_removed()) {
@@ -218,7 +218,7 @@ impl Contact {
         }
     }
 
-    /// Returns the tickets that have ended at the broker.
+    /// Sends one pulse. Returns the tickets that have ended at the other broker.
     async fn send(&self, peers: &dyn Peers, pulse: &Pulse) -> Result<Vec<u64>, Outgoing> {
         let request = PeerRequest {
             group: GroupId::PULSES,

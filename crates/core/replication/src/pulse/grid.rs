@@ -19,7 +19,7 @@ impl BeatGrid {
         }
     }
 
-    /// The last moment within `pause` from now, or else the next one.
+    /// The last grid point within `pause` from now, or the next grid point if there is none.
     pub(crate) fn within(self, pause: Duration) -> Instant {
         let end = Instant::now() + pause.max(self.interval);
         let excess = (end - self.start).as_nanos() % self.interval.as_nanos().max(1);

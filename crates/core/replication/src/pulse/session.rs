@@ -1,4 +1,4 @@
-//! One side of an unbroken series of pulses, and the tickets that it renews.
+//! A pulse session: an unbroken series of pulses between two brokers, and the tickets that those pulses renew.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub(crate) struct TicketId {
     pub(crate) number: u64,
 }
 
-/// When a ticket that has ended was renewed for the last time.
+/// Set when a ticket ends, to the time of its last renewal.
 type TicketEnd = Arc<SetOnce<Instant>>;
 
 /// One side of a session.
@@ -29,9 +29,9 @@ pub(crate) struct PulseSession {
 
 struct Tickets {
     open: BTreeMap<u64, TicketEnd>,
-    /// Ended here, and not yet reported to the peer.
+    /// The tickets that have ended here, and are not yet reported to the peer.
     ended: Vec<u64>,
-    /// Lower numbers are not opened any more.
+    /// No ticket with a lower number may be opened any more.
     floor: u64,
     renewed: Instant,
     /// How many pulses have begun.
@@ -83,7 +83,7 @@ impl PulseSession {
         })
     }
 
-    /// Begins a pulse, or its answer: returns the tickets whose end it reports.
+    /// Begins a pulse or an answer. Returns the ended tickets that it must report.
     pub(super) fn report(&self) -> Vec<u64> {
         let mut tickets = self.tickets.lock();
         tickets.pulses += 1;
@@ -95,7 +95,8 @@ impl PulseSession {
         let mut tickets = self.tickets.lock();
         for number in ended {
             if !tickets.end(*number) {
-                // The end may have overtaken the request that carries the ticket.
+                // The report of the end may have overtaken the request that carries the ticket, which must then not
+                // open.
                 tickets.floor = tickets.floor.max(number.saturating_add(1));
             }
         }
@@ -118,14 +119,15 @@ impl PulseSession {
 }
 
 impl Tickets {
-    /// Whether the ticket was open.
+    /// Ends a ticket. Returns whether it was open.
     fn end(&mut self, number: u64) -> bool {
         let end = self.open.remove(&number);
         end.is_some_and(|end| end.set(self.renewed).is_ok())
     }
 }
 
-/// Makes the pulses of a session count for one group. Dropping it ends it on both brokers.
+/// One group's registration with a pulse session: while it is open, each pulse counts as a heartbeat of that group.
+/// Dropping the ticket ends it on both brokers.
 pub(crate) struct Ticket {
     session: Arc<PulseSession>,
     number: u64,
@@ -140,14 +142,15 @@ impl Ticket {
         }
     }
 
-    /// When the last pulse that counts for it was sent (on the leader's side) or received (on the follower's).
+    /// When the last pulse that renewed this ticket was sent (on the leader's side) or received (on the follower's).
     pub(crate) fn renewed(&self) -> Instant {
-        // In this order: a pulse ends tickets before it renews the others.
+        // Read the session's time first. A pulse ends tickets before it renews the others, so an ended ticket never
+        // gets a later pulse's time.
         let renewed = self.session.renewed();
         self.end.get().copied().unwrap_or(renewed)
     }
 
-    /// Ends it; returns when it was renewed for the last time.
+    /// Ends the ticket, and returns the time of its last renewal.
     pub(crate) fn end(&self) -> Instant {
         let mut tickets = self.session.tickets.lock();
         if !self.has_ended() && tickets.end(self.number) {
@@ -161,7 +164,7 @@ impl Ticket {
         self.end.initialized()
     }
 
-    /// Resolves once it has ended.
+    /// Resolves once the ticket has ended.
     pub(crate) fn ended(&self) -> impl Future<Output = ()> + use<> {
         let end = self.end.clone();
         async move {

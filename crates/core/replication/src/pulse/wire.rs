@@ -10,7 +10,8 @@ use bytes::{Buf, BufMut, Bytes};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Pulse {
     pub(crate) session: u64,
-    /// Both sides must agree on it: else one of them has restarted, and has none of the tickets.
+    /// Whether the sender had no such session before. If a pulse and its answer disagree on this, one side has
+    /// restarted and has none of the tickets.
     pub(crate) is_first: bool,
     pub(crate) ended: Vec<u64>,
 }

@@ -1,7 +1,8 @@
 //! When each follower last acknowledged this leader: the basis of its lease and of confirmed reads.
 //!
-//! openraft's own times are too new. It takes [replayed](super::replay) responses for real ones, and it credits a
-//! response to every request that ends at the same entry, including empty ones made long after that response.
+//! openraft's own acknowledgement times can be later than the truth. It mistakes [replayed](super::replay) responses
+//! for real ones, and it credits a response to every request that ends at the same entry, including empty ones made
+//! long after that response.
 
 use model::ReplicaId;
 use parking_lot::Mutex;
@@ -18,7 +19,7 @@ struct TermAcknowledgements {
 }
 
 impl Acknowledgements {
-    /// Records that `follower` has accepted the vote in a request that was `sent` then.
+    /// Records that `follower` has accepted this leader's vote, in a request that was sent at `sent`.
     pub(super) fn record(&self, follower: ReplicaId, term: u64, sent: Instant) {
         let known = &mut *self.0.lock();
         if term < known.term {

@@ -1,4 +1,4 @@
-//! Decides on consecutive entries and appends them to a group's log.
+//! Converts consecutive Raft entries to their stored form, with duplicate checks, and appends them to a group's log.
 
 use std::io;
 
@@ -15,7 +15,7 @@ use super::shared::GroupShared;
 use super::types::{RaftLogEntry, from_raft};
 use crate::CleaningOrder;
 
-/// A smaller log is not worth a new segment and a checkpoint.
+/// A partition's log below this size is not worth a new segment and a checkpoint when all its records are deleted.
 const TRIMMED_BYTES_MIN: u64 = 256 << 10;
 
 /// Entries in their stored form. The tail state includes them, so they must be appended next.
@@ -25,7 +25,8 @@ pub(crate) struct DecidedEntries {
     pub(crate) batches: Vec<Batch>,
     promised: Vec<SpaceReservation>,
     pub(crate) changes_members: bool,
-    /// Whether the entries count as durable once they are written. Never for Raft, which relies on its log.
+    /// Whether the entries count as durable as soon as they are written, without a sync. Only the sole writer sets
+    /// this, because Raft relies on a durable log.
     pub(crate) is_transient: bool,
 }
 
@@ -68,7 +69,7 @@ impl DecidedEntries {
         })
     }
 
-    /// `on_durable` may run on any thread, also before this returns.
+    /// Appends the entries to the log. `on_durable` may run on any thread, even before this call returns.
     pub(crate) fn append(
         self,
         shared: &GroupShared,
@@ -92,14 +93,15 @@ impl DecidedEntries {
         }
         peers::wakes::count_work(batches.iter().map(Batch::total_bytes).sum());
         let on_durable = Box::new(move |outcome| {
-            // The reservation is used up.
+            // The entries are written, so their space reservations can be released.
             drop(promised);
             on_durable(outcome);
         });
 
         let appended = match new_segment_at(shared, &batches) {
             Some(at) => append_split(&shared.log, first, batches, at, on_durable),
-            // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
+            // A membership change is always synced, because after a power cut a replica decides from its own log
+            // whether it is the sole voter.
             None if changes_members || batches.iter().any(|it| is_final(&shared.log, it)) => {
                 shared.log.append_synced(first, batches, on_durable)
             }
@@ -110,19 +112,19 @@ impl DecidedEntries {
     }
 }
 
-/// Whether a power cut must not take this entry or any before it, whatever the log's durability.
+/// Whether this entry and all before it must survive a power cut, whatever the log's durability.
 fn is_final(log: &Log, batch: &Batch) -> bool {
     match control::decode(batch) {
-        // Replicas remove the records that those entries supersede.
+        // After a cleaning order, replicas remove the records that the earlier entries supersede.
         Ok((ControlKind::Clean, _)) => true,
         // Settled files keep a log start for good, so the offsets below it must not be used again.
         Ok((ControlKind::LogStart, _)) => log.settled().is_some() || log.settings().is_compacted,
-        // Its coordinator sends a marker no second time.
+        // A coordinator never resends a transaction marker that was acknowledged.
         _ => batch.header().is_marker(),
     }
 }
 
-/// Appends and syncs the batches. The one at position `at` begins a segment.
+/// Appends and syncs the batches. The batch at position `at` begins a new segment.
 pub(crate) fn append_split(
     log: &Log,
     first: LogIndex,
@@ -145,8 +147,8 @@ pub(crate) fn cleans_all(batch: &Batch) -> bool {
     CleaningOrder::decode(payload).is_some_and(|order| order.target >= batch.header().base_offset())
 }
 
-/// The last entry that deletes or cleans all records before it. It begins a segment on every replica, so that the earlier
-/// ones are deleted without waiting for more records.
+/// The position of the last batch that deletes or cleans all records before it. That entry begins a segment on every
+/// replica, so that the earlier segments can be deleted without waiting for more records.
 fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
     let deletes_all = |batch: &Batch| match control::decode(batch) {
         Ok((ControlKind::LogStart, payload)) => LogStartChange::decode(&payload)

@@ -1,4 +1,5 @@
-//! Applies committed entries in rounds, and captures checkpoints at segment bases.
+//! Applies committed entries, and captures checkpoints at segment bases. Each pass over new entries calls `begin`, then
+//! `apply` for each entry, then `publish`.
 
 use std::collections::VecDeque;
 use std::io;
@@ -12,12 +13,12 @@ use super::proposal::ApplyResult;
 use super::shared::GroupShared;
 use super::types::RaftLogEntry;
 
-/// Only one may apply to a group at a time.
+/// Applies a group's committed entries. Only one applier may work on a group at a time.
 pub(crate) struct Applier {
     shared: Arc<GroupShared>,
     bases: Bases,
     evictions: EvictionReporter,
-    /// The commands of this round, and the producers that it has evicted.
+    /// The number of commands that this pass has applied. `evicted` counts the producers that it has evicted.
     commands: u64,
     evicted: usize,
 }
@@ -57,7 +58,7 @@ impl Applier {
         Ok(result)
     }
 
-    /// Ends a round.
+    /// Ends a pass: publishes the applied state, and notifies the watchers.
     pub(crate) fn publish(&mut self) {
         self.shared.publish();
         let applied = self.shared.applied.read().position.next();
@@ -71,7 +72,7 @@ impl Applier {
             .record(mem::take(&mut self.evicted), self.shared.log.path());
     }
 
-    /// Begins a round of entries that are in the log already: picks up new segments.
+    /// Begins a pass over entries that are already in the log, and picks up new segment bases.
     pub(crate) fn begin(&mut self) {
         let last = self.shared.log.last_base();
         if !self.shared.bases_moved() && last == self.bases.last {

@@ -21,7 +21,7 @@ use crate::status::GroupEnds;
 /// A checkpoint's bytes. An attached machine is encoded at the first access, which must be on a blocking thread.
 pub(crate) type FrozenState = Arc<LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>>;
 
-/// The payload of [`repair_fence`](crate::offline::repair_fence). It is no valid answer.
+/// The payload of [`repair_fence`](crate::offline::repair_fence). It does not decode as a valid answer entry.
 pub(crate) const REPAIR_FENCE: &[u8] = b"repair";
 
 /// The state built from a replica's applied entries.
@@ -86,7 +86,7 @@ impl Applied {
                     let (kind, payload) = control::decode(batch).map_err(io::Error::other)?;
                     self.internal(kind, &payload)?
                 } else {
-                    // A whole entry is validated.
+                    // A whole entry has already been validated, so a marker in it always decodes.
                     self.batch(batch.header(), TransactionMarker::decode(batch), evicted)?
                 }
             }

@@ -66,7 +66,7 @@ pub(crate) enum AppendRefusal {
 }
 
 pub(crate) trait LocalLog {
-    /// The term of an entry that is here.
+    /// The term of the entry at `index`, if the local log has it.
     fn term_at(&self, index: LogIndex) -> Option<Term>;
     /// The last entry known to be committed. Nothing up to it is ever truncated.
     fn committed(&self) -> Option<RaftLogId>;
@@ -137,7 +137,7 @@ pub(crate) fn check_offset(
     })
 }
 
-/// Refuses what would fail when it is applied.
+/// Refuses an entry that would fail when it is applied.
 fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
     let header = batch.header();
     if !header.is_internal() {
@@ -153,7 +153,7 @@ fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
         return Err(AppendRefusal::Repaired { index });
     }
     let makes_sense = match kind {
-        // Members are decoded with the entry.
+        // A membership's payload is checked later, when the batch is converted to an entry.
         ControlKind::Blank | ControlKind::Membership | ControlKind::Command => true,
         ControlKind::Answer => answer::decode(&payload).is_some(),
         ControlKind::Clean => CleaningOrder::decode(&payload[..]).is_some(),
@@ -170,9 +170,9 @@ fn senseless(index: u64, reason: String) -> AppendRefusal {
 /// How a validated append joins the local log.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Junction {
-    /// The entry before is not here: Raft answers with a conflict.
+    /// The local log lacks the entry before the append, so Raft answers with a conflict.
     Gap,
-    /// Every entry is here already.
+    /// The local log already has every entry.
     Nothing,
     /// Position of the first new entry; the local log is truncated from its index.
     At(usize),
@@ -190,7 +190,7 @@ pub(crate) fn junction(
         let here = local.term_at(LogIndex::new(id.index));
         let same = here.is_some() && here == wanted.map(|LogId { term, .. }| term);
         match committed.filter(|committed| id.index <= committed.index) {
-            // What is purged has no term any more.
+            // A purged entry has no term to compare, but it was committed, so it counts as matching.
             Some(_) if same || here.is_none() => Ok(true),
             Some(committed) => Err(AppendRefusal::ContradictsCommitted {
                 index: id.index,

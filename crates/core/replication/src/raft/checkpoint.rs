@@ -7,7 +7,7 @@
 //! u8   1 if the members come from an entry, then u64 term, u64 index of it
 //! ...  the members, see `membership`
 //! ```
-//! Its checksum is that of the file it is stored in.
+//! The position has no checksum of its own, because the file that stores it has one.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{LogIndex, Offset, Term};
@@ -19,7 +19,8 @@ use super::types::{RaftLogId, SnapshotMeta, StoredMembership, raft_id};
 const VERSION: u8 = 1;
 const VERSION_SETTLED: u8 = 2;
 
-/// A checkpoint as a snapshot whose records are settled. Below any other snapshot they are deleted.
+/// Converts a checkpoint to a snapshot whose records are kept in settled files. The records below any other snapshot
+/// are deleted.
 pub(crate) fn relying_on_settled(checkpoint: &[u8]) -> Bytes {
     [&[VERSION_SETTLED], checkpoint.get(1..).unwrap_or_default()]
         .concat()
@@ -66,7 +67,7 @@ impl AppliedPosition {
         bytes.put(membership::encode(self.membership.membership()));
     }
 
-    /// Reads a position off `bytes`.
+    /// Decodes a position, and advances `bytes` past it.
     pub(crate) fn decode(bytes: &mut impl Buf) -> Option<Self> {
         if !matches!(bytes.try_get_u8().ok()?, VERSION | VERSION_SETTLED) {
             return None;

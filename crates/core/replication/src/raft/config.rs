@@ -8,7 +8,7 @@ use segment_log::planted::{self, Bug};
 
 use crate::settings::ReplicationSettings;
 
-/// Most entries in one append; the bytes are bounded where they are read.
+/// Limit on the entries in one append. The log reader limits the bytes.
 const APPEND_ENTRIES_MAX: u64 = 1024;
 
 /// openraft's configuration, shared by groups with the same intervals.
@@ -16,7 +16,7 @@ const APPEND_ENTRIES_MAX: u64 = 1024;
 pub(crate) struct Configs {
     /// The instance begins as a follower, even if this replica led before.
     pub(crate) follows: Arc<Config>,
-    /// The instance resumes its predecessor's leadership in the same term. Only for a log that has lost nothing.
+    /// The instance resumes the previous instance's leadership in the same term. Safe only if the log has lost nothing.
     pub(crate) resumes_leading: Arc<Config>,
 }
 
@@ -55,7 +55,7 @@ fn config(settings: &ReplicationSettings) -> Config {
         election_timeout_min: third,
         election_timeout_max: lease,
         max_payload_entries: APPEND_ENTRIES_MAX,
-        // A snapshot waits for a sync, on a disk that may be slow.
+        // Installing a snapshot waits for a sync, on a disk that may be slow.
         install_snapshot_timeout: 10_000,
         // Snapshots are made and logs purged only when the log start moves.
         snapshot_policy: SnapshotPolicy::Never,
@@ -63,7 +63,7 @@ fn config(settings: &ReplicationSettings) -> Config {
         purge_batch_size: 1,
         // openraft allocates this per group even with its statistics disabled.
         log_stage_capacity: Some(1),
-        // Unset means off.
+        // Pre-vote is off unless it is set.
         enable_pre_vote: Some(true),
         // A leader that lost an unsynced tail would resume its term and use log ids twice.
         enable_leader_restore: Some(planted::has(Bug::RestoreLeader)),

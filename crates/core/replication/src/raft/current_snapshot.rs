@@ -1,4 +1,4 @@
-//! What a group keeps of its snapshot in memory, and how it gets the bytes for another replica.
+//! The in-memory record of a group's snapshot, and access to its bytes for sending them to another replica.
 
 use std::io;
 
@@ -8,21 +8,23 @@ use super::checkpoint::AppliedPosition;
 use super::machine::Machine;
 use super::shared::{GroupShared, StoredSnapshot};
 
-/// A state group's larger snapshot stays on disk: in memory it would be a second copy of the state.
+/// A state group's snapshot above this size stays on disk only, because in memory it would be a second copy of the
+/// state.
 const CACHED_BYTES_MAX: usize = 1 << 20;
 
 /// A group's durable snapshot.
 #[derive(Clone)]
 pub(crate) struct CurrentSnapshot {
     pub(crate) position: AppliedPosition,
-    /// Its size in bytes.
+    /// The snapshot's size in bytes.
     pub(crate) length: usize,
-    /// Its bytes, unless they are only on disk.
+    /// The snapshot's bytes, unless they are only on disk.
     pub(crate) cached: Option<Bytes>,
 }
 
 impl CurrentSnapshot {
-    /// A partition's bytes always stay, because it could not replace a damaged file without purging records.
+    /// Keeps the bytes in memory if they are small or belong to a partition. A partition always needs them, because it
+    /// could not replace a damaged snapshot file without purging records.
     pub(crate) fn of(stored: StoredSnapshot, machine: &Machine) -> Self {
         let length = stored.bytes.len();
         let is_cached = length <= CACHED_BYTES_MAX || machine.keeps_log_from().is_some();

@@ -16,7 +16,7 @@ use super::proposal::{Proposal, Stored};
 use super::shared::HEADERS_AT_ONCE;
 use super::types::{Payload, RaftLogEntry, RaftLogId, to_raft};
 
-/// An entry of which the header was read, and the payload if it is a control batch.
+/// Builds an entry from a stored header. The payload is included only for a control batch.
 ///
 /// # Errors
 /// An internal entry of a kind, or with a payload, that this version does not know.
@@ -47,7 +47,7 @@ pub(crate) fn for_each_from(
     Ok(())
 }
 
-/// Like [`from_header`], of a batch in memory.
+/// Like [`from_header`], for a batch in memory.
 pub(crate) fn to_apply(index: LogIndex, batch: &Batch) -> io::Result<RaftLogEntry> {
     let payload = match batch.header().is_control() {
         true => control_payload(batch)?,
@@ -66,7 +66,7 @@ pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<RaftLogEnt
     entry(index, &header, Payload::Whole(Whole { batch, members }))
 }
 
-/// The internal entry or marker that was read with its header; `None` of a record batch.
+/// Reassembles the internal entry or marker whose payload was read with its header; `None` for a record batch.
 pub(crate) fn control_batch(at: &HeaderAt) -> io::Result<Option<Batch>> {
     let Some(payload) = &at.payload else {
         return Ok(None);

@@ -1,6 +1,6 @@
-//! Leadership transfer after a disk failure. openraft cannot do it, because a failed append stops it, at once if
-//! appends are in flight. So this module sends its request, which names the next leader and releases the other voters
-//! from the lease.
+//! Leadership transfer after a disk failure. openraft cannot do the transfer, because a failed append stops the
+//! instance, at once if appends are in flight. So this module sends openraft's transfer request itself, which names the
+//! next leader and releases the other voters from the lease.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! A channel that reuses its first slot while its receiver keeps up.
+//! An mpsc channel that keeps reusing its first slot as long as the receiver keeps up.
 //!
-//! tokio's channel walks through blocks of 32 slots. A group has eight channels, so with many groups nearly every message
-//! would miss the processor's cache.
+//! tokio's channel walks through blocks of 32 slots. A group has eight channels, so with many groups nearly every
+//! message would miss the processor's cache.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -16,16 +16,16 @@ use tokio::task::coop;
 /// An empty channel frees the slots above this number.
 const IDLE_SLOTS_MAX: usize = 64;
 
-/// The kind of channel, as openraft names it.
+/// The marker type that selects this channel for openraft.
 pub(crate) struct LightMpsc;
 
-/// The channel closes with the last one.
+/// The sending half. The channel closes when the last sender is dropped.
 pub(crate) struct LightSender<T>(Arc<Mutex<LightQueue<T>>>);
 
-/// Does not keep the channel open.
+/// A sender that does not keep the channel open.
 pub(crate) struct LightWeakSender<T>(Arc<Mutex<LightQueue<T>>>);
 
-/// Dropping it drops the queued messages.
+/// The receiving half. Dropping it drops the queued messages.
 pub(crate) struct LightReceiver<T>(Arc<Mutex<LightQueue<T>>>);
 
 struct LightQueue<T> {
@@ -38,7 +38,7 @@ struct LightQueue<T> {
     blocked: Vec<Waker>,
 }
 
-/// A channel for [`LightSender::push`].
+/// Creates a channel without a limit, for use with [`LightSender::push`].
 pub(crate) fn unbounded<T: Send>() -> (LightSender<T>, LightReceiver<T>) {
     LightMpsc::channel(usize::MAX)
 }
@@ -104,7 +104,8 @@ impl<T> LightReceiver<T> {
     }
 
     pub(crate) fn poll_recv(&mut self, context: &mut Context<'_>) -> Poll<Option<T>> {
-        // A receiver that another thread keeps busy must not hold its core.
+        // Take part in tokio's cooperative budget, or a receiver that another thread keeps busy would monopolize its
+        // core.
         let budget = ready!(coop::poll_proceed(context));
         let mut queue = self.0.lock();
         if !queue.messages.is_empty() || queue.senders == 0 {
@@ -147,7 +148,7 @@ fn pop<T>(mut queue: MutexGuard<'_, LightQueue<T>>) -> Result<T, TryRecvError> {
         });
     };
     if queue.messages.is_empty() {
-        // Returns to the first slot.
+        // Clearing resets the ring buffer to its first slot.
         queue.messages.clear();
         queue.messages.shrink_to(IDLE_SLOTS_MAX);
     }
@@ -195,7 +196,7 @@ impl<T> Drop for LightReceiver<T> {
     fn drop(&mut self) {
         let mut queue = self.0.lock();
         queue.has_receiver = false;
-        // Dropped after the lock: a message may hold a sender.
+        // The messages are dropped after the lock is released, because a message may hold a sender.
         let _left = (mem::take(&mut queue.messages), queue.receiving.take());
         wake_senders(queue);
     }

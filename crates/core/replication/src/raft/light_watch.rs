@@ -14,10 +14,10 @@ use openraft::rt::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSende
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
-/// The kind of channel, as openraft names it.
+/// The marker type that selects this channel for openraft.
 pub(crate) struct LightWatch;
 
-/// The half that sends. The channel closes with the last one.
+/// The sending half. The channel closes when the last sender is dropped.
 pub(crate) struct LightWatchSender<T>(Arc<Channel<T>>);
 
 /// The half that waits for changes.
@@ -33,7 +33,7 @@ struct Channel<T> {
     version: AtomicU64,
     senders: AtomicUsize,
     receivers: AtomicUsize,
-    /// Receivers that are about to sleep, or do.
+    /// The number of receivers that sleep, or are about to.
     waiting: AtomicUsize,
     changed: Notify,
 }
@@ -62,7 +62,7 @@ impl<T> Channel<T> {
         }
     }
 
-    /// What [`WatchReceiver::changed`] returns to a receiver that has `seen` a version; none if it has to wait.
+    /// The result of [`WatchReceiver::changed`] for a receiver that has seen version `seen`; `None` if it must wait.
     fn news(&self, seen: &mut u64) -> Option<Result<(), RecvError>> {
         // Read before `version`: a value that the last sender sent before it was dropped is still to be seen.
         let is_closed = self.senders.load(SeqCst) == 0;
@@ -107,7 +107,7 @@ impl<T: Send + Sync> WatchSender<LightWatch, T> for LightWatchSender<T> {
         self.0.version.fetch_add(1, SeqCst);
         drop(current);
         self.0.wake();
-        // Not under the lock: a destructor may take long, or use the channel.
+        // Drop the old value outside the lock, because its destructor may be slow or use the channel.
         drop(old);
         Ok(())
     }

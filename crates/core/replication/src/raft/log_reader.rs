@@ -23,7 +23,7 @@ use super::types::{Payload, RaftLogEntry, RaftLogId, Types, Vote, to_raft};
 /// Byte limit of one append; a single larger entry is still sent.
 const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
-/// The entries of a replayed probe: openraft bisects down to this many.
+/// The most entries in a replayed probe. openraft bisects down to this many.
 const REPLAYED_AT_ONCE: u64 = 16;
 
 /// Delay before retrying a transient read error.
@@ -37,11 +37,12 @@ const READS_MAX: usize = 1_000;
 pub(crate) struct LogReader {
     log: Log,
     votes: GroupVotes,
-    /// Entries below were applied in the state that the group was opened or has hibernated with.
+    /// Entries below this index were already applied when the group was opened or last hibernated.
     opened_at: LogIndex,
     /// A header cache: at startup openraft scans the log in small steps, in both directions.
     near: Option<HeaderCache>,
-    /// Whether a read also caches its neighbours. A state group's would hold a whole segment of commands.
+    /// Whether a read also caches the neighbouring headers. False for a state group, whose cache would hold a whole
+    /// segment of commands.
     reads_around: bool,
     stopping: Arc<AtomicBool>,
     pace: Arc<CatchUpLimiter>,
@@ -50,7 +51,8 @@ pub(crate) struct LogReader {
     links: Arc<GroupLinks>,
 }
 
-/// Consecutive headers, and the log ends at the time of the read. The same last entry means the same log.
+/// Consecutive headers, and the log's ends when they were read. The cache is valid while the ends are unchanged,
+/// because the same last entry implies the same log.
 #[derive(Clone)]
 struct HeaderCache {
     headers: Arc<[HeaderAt]>,
@@ -73,7 +75,7 @@ impl LogReader {
         }
     }
 
-    /// The headers of `range` as far as they are there.
+    /// The headers of `range`, as far as the log has them.
     async fn headers(&mut self, range: Range<LogIndex>) -> io::Result<Vec<HeaderAt>> {
         let recent = self.log.recent_headers(range.clone(), HEADERS_AT_ONCE);
         if recent.len() as u64 == range.end.since(range.start) {
@@ -99,8 +101,8 @@ impl LogReader {
         Ok(near.get(&range).unwrap_or_default().to_vec())
     }
 
-    /// Id-only entries from the term table. openraft needs no more of old segments at startup, so they need not be read
-    /// or intact.
+    /// Builds entries that have only their ids, from the term table. At startup openraft needs nothing else from old
+    /// segments, so those need not be read, or even intact.
     fn ids(&self, range: Range<LogIndex>) -> Vec<RaftLogEntry> {
         let indices = (range.start.get()..range.end.get()).map(LogIndex::new);
         let entries = indices.filter_map(|index| {
@@ -190,7 +192,7 @@ pub(super) fn read_there(
     Err(RaftReadError::CutAcross(range.start))
 }
 
-/// Whether the first entry of `range` is there.
+/// Whether the log has the first entry of `range`.
 fn is_there(log: &Log, range: &Range<LogIndex>) -> bool {
     let ends = log.ends();
     let next = range.start;
@@ -212,7 +214,8 @@ fn indices(range: &impl RangeBounds<u64>) -> Range<LogIndex> {
 }
 
 impl RaftLogReader<Types> for LogReader {
-    /// Committed entries to be applied, headers only. One that is missing is an error: skipping it would lose it.
+    /// Streams committed entries for applying, with headers only. A missing entry is an error, because skipping it
+    /// would lose it.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -267,8 +270,8 @@ impl RaftLogReader<Types> for LogReader {
                 .log
                 .last_base()
                 .is_some_and(|newest| range.start < newest);
-            // The throttle applies while this leader moves the group, and only to committed entries, which a quorum
-            // already has.
+            // The throttle applies while this leader is moving a replica of the group, and only to committed entries,
+            // which a quorum already has.
             let moves_in_term = self.moves_in_term.load(Ordering::Relaxed);
             let is_throttled = (self.committed.lock())
                 .is_some_and(|last| start < last.index && *last.leader_id == moves_in_term);
@@ -307,7 +310,7 @@ impl RaftLogReader<Types> for LogReader {
     }
 }
 
-/// What is left to be read of a range.
+/// The part of a range that `entries_stream` has yet to return.
 struct RemainingEntries {
     log: Log,
     range: Range<LogIndex>,
@@ -325,7 +328,7 @@ impl RemainingEntries {
                 Err(error) => return Some((Err(error), self)),
             }
         }
-        // Beyond the log's ends nothing is missing.
+        // An empty read means that the rest of the range is outside the log, so the stream ends without an error.
         let header = self.read.next()?;
         self.range.start = header.index.next();
         Some((entry::from_header(header), self))

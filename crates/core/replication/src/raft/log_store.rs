@@ -97,8 +97,9 @@ impl RaftLogStorage<Types> for LogStore {
             callback.io_completed(outcome.map_err(io::Error::other))
         })?;
         if changes_members && has_one_member(shared) {
-            // openraft sends entries to the new member once this returns. A replica whose disk says that it is alone
-            // resumes its term after a crash, and would use their ids again.
+            // Sync before a sole member adds another, because openraft sends entries to the new member once this
+            // returns. A replica whose disk says that it is alone resumes its term after a crash, and would reuse the
+            // ids of those entries.
             Box::pin(persist(&self.shared, |shared| Ok(shared.log.sync()?))).await?;
         }
         Ok(())
@@ -130,7 +131,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-/// Uses the applied membership, because a change starts only after the previous one is applied.
+/// Whether the group has only one member. Uses the applied membership, because a change starts only after the previous
+/// one is applied.
 pub(crate) fn has_one_member(shared: &GroupShared) -> bool {
     let applied = shared.applied.read();
     applied.position.membership.membership().nodes().count() == 1

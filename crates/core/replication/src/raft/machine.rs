@@ -1,4 +1,4 @@
-//! What the two kinds of groups do with a committed entry: a partition, and a state machine fed with commands. No I/O.
+//! The state machine of a group: either a partition's, or a state group's machine that is fed with commands. No I/O.
 
 use std::sync::Arc;
 
@@ -21,12 +21,13 @@ const TRANSACTIONS: u8 = 1;
 /// Begins the section with the orders to clean.
 const CLEANING: u8 = 2;
 
-/// The part of a group's state that differs between the kinds.
+/// The part of a group's state that differs between partitions and state groups.
 pub(crate) enum Machine {
     Partition {
         state: PartitionMachine,
         factory: AttachedFactory,
-        /// From the first command on. The outer box makes it one word for the many partitions without commands.
+        /// `None` until the first command. The outer box shrinks the field to one word, for the many partitions without
+        /// commands.
         attached: Option<Box<Box<dyn AttachedMachine>>>,
     },
     Commands(Arc<dyn SharedMachine>),
@@ -59,12 +60,12 @@ impl Machine {
         }
     }
 
-    /// `None` without an attached machine.
+    /// The attached machine's debt; `None` without an attached machine.
     pub(crate) fn debt(&self) -> Option<SpaceDebt> {
         self.attached().map(AttachedMachine::debt)
     }
 
-    /// A batch of records or a marker was committed. Returns how many producers that evicted.
+    /// Applies a committed record batch or marker. Returns the number of producers that it evicted.
     pub(crate) fn batch(
         &mut self,
         header: &BatchHeader,
@@ -87,7 +88,7 @@ impl Machine {
         evicted
     }
 
-    /// A log start was committed, with the high watermark there; returns the log start now in force.
+    /// Applies a committed log start change, given the high watermark at its entry. Returns the resulting log start.
     pub(crate) fn log_start(&mut self, start: LogStartChange, high_watermark: Offset) -> Offset {
         if let Self::Partition {
             state, attached, ..
@@ -102,7 +103,7 @@ impl Machine {
         self.first_offset()
     }
 
-    /// An order to clean was committed; returns its number.
+    /// Applies a committed cleaning order, and returns the order's number.
     pub(crate) fn clean(&mut self, order: CleaningOrder, high_watermark: Offset) -> u64 {
         if let Self::Partition { state, .. } = self {
             state
@@ -207,7 +208,7 @@ impl Machine {
         }
     }
 
-    /// Replaces the state by an encoded one. On an error a partition's is unchanged.
+    /// Replaces the state by an encoded one. On an error, a partition's state is unchanged.
     pub(crate) fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
         match self {
             Self::Partition {
@@ -257,9 +258,11 @@ pub(super) fn append_in_place(head: &mut BytesMut, state: Bytes) {
     *head = Bytes::from(whole).into();
 }
 
-/// A partition: `u64 log start`, then the producers, then `u32 count` sections, each a `u8 kind` and its bytes. The oldest
-/// form ends before the count. With an attached machine, `u8 1` and that machine's bytes follow. Older versions refuse
-/// what they do not know.
+/// A partition's replicated state.
+///
+/// It is encoded as `u64 log start`, then the producers, then `u32 count` sections, each a `u8 kind` and its bytes. The
+/// oldest form ends before the count. With an attached machine, `u8 1` and that machine's bytes follow. Older versions
+/// refuse sections that they do not know.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PartitionMachine {
     log_start: Offset,
@@ -283,7 +286,7 @@ impl PartitionMachine {
         }
     }
 
-    /// Also returns the bytes of the attached machine, if there is one.
+    /// Decodes the state. Also returns the bytes of the attached machine, if there is one.
     fn decode(mut bytes: &[u8]) -> Result<(Self, Option<&[u8]>), String> {
         let decode = |bytes: &mut &[u8]| {
             Some(Self {

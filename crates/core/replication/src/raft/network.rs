@@ -31,7 +31,7 @@ use crate::log_group::FollowerReads;
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a follower may take to receive a snapshot part, or to install the snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Installing may take one more second for each this many bytes.
+/// The timeout for installing a snapshot grows by one second for every this many bytes.
 const SNAPSHOT_BYTES_PER_SECOND: u64 = 4 << 20;
 /// How much of a snapshot is sent in one message.
 const SNAPSHOT_PART_BYTES: usize = 1 << 20;
@@ -43,19 +43,21 @@ pub(crate) fn snapshot_timeout(installed_bytes: u64) -> Duration {
     SNAPSHOT_TIMEOUT + Duration::from_secs(installed_bytes / SNAPSHOT_BYTES_PER_SECOND)
 }
 
-/// What a leader without a quorum keeps from its remaining followers.
+/// The information that a leader without a quorum withholds from its remaining followers.
 #[derive(Default)]
 pub(crate) struct Withheld {
-    /// Also those for a read, so that another leader can be elected.
+    /// Whether heartbeats are withheld, including those that confirm a read, so that another leader can be elected.
     pub(crate) heartbeats: AtomicBool,
-    /// A follower that has applied it would serve consumers, although another leader may have committed more.
+    /// Whether the commit index is withheld. A follower that had applied up to it would serve consumers, although
+    /// another leader may have committed more.
     ///
-    /// A backlog, whose entries are all committed, still carries it, or a follower would spend its disk reserve on them.
-    /// So a backlog makes no follower current.
+    /// A backlog, an append whose entries are all committed, still carries the index. Otherwise a follower would take
+    /// the entries for uncommitted, and spend its disk reserve on them. For that reason a backlog never makes a
+    /// follower current.
     pub(crate) commit_index: AtomicBool,
 }
 
-/// What a group shares with its links to other replicas. It does not keep the log open.
+/// The state that a group shares with its links to other replicas. It does not keep the log open.
 #[derive(Default)]
 pub(crate) struct GroupLinks {
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
@@ -179,14 +181,14 @@ pub(super) fn unreachable(error: PeerCallError) -> Unreachable<Types> {
     Unreachable::new(&error)
 }
 
-/// openraft's client of one replica, for one purpose.
+/// openraft's client for one replica. Heartbeats and appends use separate clients.
 pub(crate) struct ReplicaClient {
     link: ReplicaLink,
     shared: Weak<GroupShared>,
     appends: RequestKind,
     /// The newest entry that the replica has acknowledged to this client.
     acknowledged: Option<RaftLogId>,
-    /// Held from a successful append to the next failure.
+    /// The follower's send position. `Some` from a successful append until the next failure.
     position: Option<SendPosition>,
 }
 
@@ -326,8 +328,8 @@ impl ReplicaClient {
         }
     }
 
-    /// Reads a snapshot that is only on disk. It may be newer than the one that openraft names; the receiver goes by the
-    /// position in its bytes.
+    /// Reads a snapshot that is only on disk. It may be newer than the one that openraft names; the receiver goes by
+    /// the position in its bytes.
     async fn read_snapshot(&self) -> Result<Bytes, Unreachable<Types>> {
         let shared = self.shared.clone();
         let read = blocking(move || shared.upgrade().map_or(Ok(None), |it| it.snapshot_bytes()));

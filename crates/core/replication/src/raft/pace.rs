@@ -13,7 +13,7 @@ const BURST: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(crate) struct CatchUpLimiter {
     bytes_per_second: u64,
-    /// When the rate limit catches up with the bytes read so far.
+    /// The time at which the bytes read so far are paid off at the configured rate.
     paid_at: Mutex<Option<Instant>>,
     /// An additional limit for replica moves, set by an operator at runtime.
     throttle: watch::Sender<Option<u64>>,

@@ -1,4 +1,4 @@
-//! What an entry holds, as openraft sees it.
+//! The payload of a log entry, as openraft sees it.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ pub(crate) enum Payload {
     Whole(Whole),
 }
 
-/// An entry's bytes, and the members if these are what it holds.
+/// A stored entry's batch, and its decoded membership if it is a membership entry.
 #[derive(Clone, Debug)]
 pub(crate) struct Whole {
     pub(crate) batch: Batch,

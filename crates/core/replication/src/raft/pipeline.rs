@@ -1,9 +1,9 @@
 //! Pipelined AppendEntries to one replica, bounded in requests and bytes. Responses are returned in request order.
 //!
-//! A request that only advances a partition's commit index is held back unless consumers read from that follower: at low
-//! load one would follow every batch. The next batch or heartbeat carries the index. The next response covers the held
-//! request too, because openraft treats it as acknowledging all entries up to the one it names. That is right for the
-//! entries but not for the time: see [`acknowledgements`](super::acknowledgements).
+//! A request that only advances a partition's commit index is held back unless consumers read from that follower: at
+//! low load one would follow every batch. The next batch or heartbeat carries the index. The next response covers the
+//! held request too, because openraft treats it as acknowledging all entries up to the one it names. That is correct
+//! for the entries, but overstates the time of the acknowledgement: see [`acknowledgements`](super::acknowledgements).
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -30,12 +30,12 @@ const BYTES_MAX: usize = 8 << 20;
 
 type PipelineResult = Result<StreamAppendResult<Types>, RPCError<Types>>;
 
-/// Answers to a stream of requests. It ends with the first one that is not plain success.
+/// The stream of responses to a stream of append requests. It ends after the first response that is not a success.
 pub(super) struct Pipeline<'s, S> {
     link: &'s ReplicaLink,
     kind: RequestKind,
     timeout: Duration,
-    /// `None` once there are no more.
+    /// `None` once no more requests will be sent.
     input: Option<S>,
     /// A held request that only advances the commit index.
     held: Option<AppendEntriesRequest<Types>>,
@@ -54,7 +54,7 @@ pub(super) struct Pipeline<'s, S> {
 
 #[derive(Clone, Copy)]
 struct SentAppend {
-    /// `None` if it is answered locally.
+    /// The send time; `None` if the request is answered locally by a replay.
     at: Option<Instant>,
     term: u64,
     prev: Option<RaftLogId>,
@@ -169,7 +169,7 @@ where
                 _ => None,
             });
         let Some(batches) = whole.collect() else {
-            // Read for a replay that does not answer for this follower.
+            // The entries were read without their bodies for a replay, but the replay does not cover this follower.
             return self.fail("an entry without its bytes cannot be sent");
         };
         let append = Append {
@@ -241,7 +241,7 @@ where
     /// Fails if the replica lacks an entry that it acknowledged, which means that it lost data. openraft would panic in
     /// a debug build and stop sending in a release build. The replica must be removed and added under a new id.
     fn check_reversion(&self, missing: RaftLogId) -> Result<(), Unreachable<Types>> {
-        // A heartbeat names an entry that was acknowledged.
+        // The conflict is harmless if the entry was never acknowledged. A heartbeat always names an acknowledged entry.
         if self.kind != RequestKind::Heartbeat && Some(missing) > *self.acknowledged {
             return Ok(());
         }

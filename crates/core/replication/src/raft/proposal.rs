@@ -17,13 +17,13 @@ use crate::{CleaningOrder, TransactionTerms};
 pub(crate) enum Proposal {
     /// A produced batch. The log store checks it for duplicates, then stamps it.
     Batch {
-        /// Validated.
+        /// The batch, which is already validated.
         batch: Batch,
         conditions: AppendConditions,
-        /// Its disk space, held until it is written.
+        /// The batch's disk space, held until it is written.
         space: SpaceReservation,
     },
-    /// A transaction's marker. The log store completes it, or finds it a duplicate.
+    /// A transaction marker. The log store fills in its first offset, or finds that it is a duplicate.
     Marker {
         marker: TransactionMarker,
         space: SpaceReservation,
@@ -34,21 +34,21 @@ pub(crate) enum Proposal {
     Clean(CleaningOrder),
     /// A command to a state group, or to a partition's attached machine.
     Command {
-        /// What the state machine gets.
+        /// The bytes that the state machine applies.
         command: Bytes,
-        /// Its disk space, held until it is written.
+        /// The command's disk space, held until it is written.
         space: SpaceReservation,
     },
     /// Read back from a log without its body.
     Stored(Stored),
 }
 
-/// What a batch is checked against in log order. It is not stored.
+/// The conditions that a batch must meet at its position in the log. They are not stored.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AppendConditions {
     /// The batch is refused if its first record would get another offset.
     pub offset: Option<Offset>,
-    /// The default for a batch outside transactions.
+    /// The batch's transaction. A batch outside transactions uses the default.
     pub transaction: TransactionTerms,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct LogStartChange {
     pub producers_below: Offset,
 }
 
-/// What was read of an entry of the log, to be applied.
+/// The part of a stored entry that is read back in order to apply it.
 #[derive(Clone, Debug)]
 pub(crate) enum Stored {
     /// A record batch's header.
@@ -75,20 +75,20 @@ pub(crate) enum Stored {
 /// The result of an applied entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyResult {
-    /// Raft's own entries answer nothing.
+    /// Raft's own entries have no result.
     Nothing,
-    /// To a produced batch.
+    /// The outcome of a produced batch.
     Produced(ProduceOutcome),
-    /// To a log start: the one in force now.
+    /// The log start after a change of it.
     LogStart(Offset),
-    /// To an order to compact: its number.
+    /// The number of a cleaning order.
     Cleaning(u64),
-    /// To a command.
+    /// The state machine's answer to a command.
     Command(Bytes),
 }
 
 impl Proposal {
-    /// Whether writing it costs less than passing it to another core.
+    /// Whether this is a batch so small that writing it costs less than passing it to another core.
     pub(crate) fn is_small_batch(&self) -> bool {
         matches!(self, Self::Batch { batch, .. } if batch.total_bytes() <= SMALL_BYTES_MAX)
     }

@@ -78,9 +78,9 @@ pub(crate) fn recover(
     Ok((applied, snapshot))
 }
 
-/// Truncates entries that conflict with a snapshot stored just before a crash. A snapshot is committed. So a different
-/// entry at its last index is not, nor is an earlier entry of a later term, nor anything after those. openraft rejects
-/// such a log permanently, but advances one that ends before the snapshot.
+/// Truncates entries that conflict with a snapshot stored just before a crash. A snapshot holds only committed entries.
+/// So a different entry at its last index is uncommitted, as is an earlier entry of a later term, and everything after
+/// those. openraft rejects such a log permanently, whereas it advances a log that merely ends before the snapshot.
 fn cut_what_contradicts(log: &Log, snapshot: &StoredSnapshot) -> Result<(), OpenGroupError> {
     let Some(last) = snapshot.position.last else {
         return Ok(());
@@ -121,8 +121,8 @@ pub(crate) fn stopped_by(log: &Log, failure: PersistFailure) -> OpenGroupError {
 }
 
 /// Returns the snapshot, or why it is lost. The oldest checkpoint replaces a lost snapshot: the snapshot was made from
-/// a checkpoint, which lives as long as the log's first segment. A later one is not used if records before it are
-/// needed, because the log is purged up to the snapshot.
+/// a checkpoint, which lives as long as the log's first segment. A later checkpoint is not used if records before it
+/// are needed, because the log is purged up to the snapshot.
 fn stored_snapshot(
     log: &Log,
     keeps_from: Option<Offset>,
@@ -148,7 +148,8 @@ fn stored_snapshot(
     };
     for base in usable_bases(log)? {
         if let Some(mut snapshot) = checkpoint_of(log, base)?.filter(|_| !is_needed(base)) {
-            // Files that end below it are either deleted, as the log start will show, or have lost their manifest.
+            // If the settled files end below this snapshot, their records were either deleted, as the log start will
+            // show, or the files have lost their manifest.
             if log.settled().is_some() {
                 snapshot.bytes = relying_on_settled(&snapshot.bytes);
             }
@@ -170,8 +171,8 @@ fn newest_checkpoint(log: &Log) -> Result<Option<StoredSnapshot>, OpenGroupError
     Ok(None)
 }
 
-/// The bases of checkpoints of entries that the log holds, ascending. One beyond its end must not be taken: openraft
-/// would wipe the log to close the gap.
+/// The bases of the checkpoints whose entries the log holds, in ascending order. A checkpoint beyond the log's end must
+/// not be used, because openraft would wipe the log to close the gap.
 fn usable_bases(log: &Log) -> Result<Vec<LogIndex>, OpenGroupError> {
     let first = log.ends().first_index;
     let mut bases = log.checkpoints()?;

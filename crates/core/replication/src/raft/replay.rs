@@ -9,11 +9,12 @@ use parking_lot::Mutex;
 
 use super::types::RaftLogId;
 
-/// The replay of one group; off but for a moment after it wakes.
+/// One group's replay: the last acknowledged entry, and the followers that hold it. It is active only for a moment
+/// after the group wakes.
 #[derive(Default)]
 pub(crate) struct Replay(Mutex<Option<(RaftLogId, Vec<ReplicaId>)>>);
 
-/// Ends a replay.
+/// Ends the replay on drop.
 #[must_use]
 pub(crate) struct ReplayGuard<'a>(&'a Replay);
 
@@ -24,7 +25,8 @@ impl Drop for ReplayGuard<'_> {
 }
 
 impl Replay {
-    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance meanwhile.
+    /// Begins a replay for `followers`, which have acknowledged the log up to `last`. The instance must get no other
+    /// request until the guard is dropped.
     pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) -> ReplayGuard<'_> {
         *self.0.lock() = Some((last, followers));
         ReplayGuard(self)

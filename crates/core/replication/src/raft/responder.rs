@@ -22,7 +22,8 @@ pub(crate) enum WriteOutcome {
     Unknown,
 }
 
-/// The receiver of an outcome, with the entry's share of uncommitted bytes, which is released first.
+/// The receiver of an entry's outcome. It holds the entry's share of the uncommitted bytes, which is released before
+/// the outcome is delivered.
 pub(crate) enum Proposer {
     Stream {
         sink: Arc<dyn AnswerSink>,
@@ -36,7 +37,7 @@ pub(crate) enum Proposer {
 }
 
 impl Proposer {
-    /// For an entry whose outcome no caller waits for.
+    /// A proposer that discards the outcome.
     pub(crate) fn unheard() -> Self {
         let (answer, bytes) = (oneshot::channel().0, None);
         Self::Caller { answer, bytes }
@@ -69,13 +70,13 @@ fn produced(outcome: WriteOutcome) -> ProduceOutcome {
 /// openraft's responder.
 pub(crate) struct AckResponder<T> {
     waiting: Arc<PendingProposals>,
-    /// `None` once it is answered.
+    /// `None` once the proposer has been answered.
     position: Option<ProposalPosition>,
     convert: fn(T) -> WriteOutcome,
 }
 
 impl AckResponder<ClientWriteResult<Types>> {
-    /// For a proposal that was never submitted.
+    /// Answers `NotLeader`, for a proposal that was never submitted.
     pub(crate) fn refuse(mut self) {
         if let Some(position) = self.position.take() {
             self.waiting.answer(position, WriteOutcome::NotLeader(None));
@@ -108,7 +109,7 @@ impl<T> Drop for AckResponder<T> {
     }
 }
 
-/// Only `ForwardToLeader` means "not written", whatever its reason.
+/// Converts openraft's result. Only `ForwardToLeader`, with any reason, guarantees that the entry was not written.
 fn outcome_of(result: ClientWriteResult<Types>) -> WriteOutcome {
     match result {
         Ok(response) => WriteOutcome::Applied(response.data),

@@ -1,4 +1,5 @@
-//! openraft's runtime: tokio, with tasks routed through [`core_tasks`], and blocking calls and randomness through [`process`].
+//! openraft's runtime: tokio, with tasks routed through [`core_tasks`], and blocking calls and randomness through
+//! [`process`].
 
 use std::convert::Infallible;
 use std::io;
@@ -84,7 +85,7 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::timeout_at(deadline, future)
     }
 
-    /// Tasks are never cancelled, and cores stop after their groups.
+    /// Every join error is a panic, because tasks are never cancelled, and cores stop after their groups.
     fn is_panic(_: &Self::JoinError) -> bool {
         true
     }

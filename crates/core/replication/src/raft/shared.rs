@@ -1,4 +1,4 @@
-//! What a group's log store, state machine and handle share.
+//! The state that a group's log store, state machine and handle share.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -32,14 +32,14 @@ use crate::status::GroupEnds;
 /// How many headers are read from the disk at a time.
 pub(crate) const HEADERS_AT_ONCE: usize = 4096;
 
-/// A group's row among the votes.
+/// A group's row in the vote journal.
 #[derive(Clone)]
 pub(crate) struct GroupVotes {
     pub(crate) votes: Arc<Votes>,
     pub(crate) key: Arc<[u8]>,
 }
 
-/// The limits that the groups of a data directory have together.
+/// The limits that all groups of a data directory share.
 pub(crate) struct DirectoryLimits {
     pub(crate) pace: Arc<CatchUpLimiter>,
     pub(crate) producers: Arc<ProducerBudget>,
@@ -90,21 +90,21 @@ pub(crate) struct GroupShared {
     /// The first entry after the state that the group was opened or hibernated with.
     pub(crate) opened_at: Mutex<LogIndex>,
     pub(crate) applied: RwLock<Applied>,
-    /// The producers as of the log's very end.
+    /// The tail state: the producers as of the log end, including uncommitted entries.
     pub(crate) tail: Mutex<Producers>,
-    /// Counts the producers of `tail`.
+    /// Counts the producers in `tail` against the broker's budget.
     pub(crate) producer_share: ProducerShare,
     pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
     pub(crate) snapshot: Mutex<Option<CurrentSnapshot>>,
     /// Held during the blocking snapshot write, so that `snapshot` stays readable on the group's core.
     pub(crate) storing_snapshot: Mutex<()>,
-    /// States as of segment bases, to be stored.
+    /// Checkpoints that wait for the keeper to store them, each with its segment base.
     pub(crate) checkpoints: Mutex<Vec<(LogIndex, FrozenState)>>,
     /// Wakes the keeper: a checkpoint is to be stored, or the log start has moved.
     pub(crate) keeper: Notify,
     /// Set when a truncation may have removed segment bases.
     bases_moved: AtomicBool,
-    /// Shared with the log readers.
+    /// Set when the group is stopping, to end retry loops. Shared with the log readers.
     pub(crate) stopping: Arc<AtomicBool>,
     /// Notified when the log fails permanently.
     pub(crate) log_failed: Arc<Notify>,
@@ -129,18 +129,18 @@ pub(crate) struct GroupShared {
 
 pub(crate) type CommandTest = fn(&[u8]) -> bool;
 
-/// What only groups with commands need.
+/// The state that only groups with commands need.
 #[derive(Default)]
 pub(crate) struct GroupCommands {
     /// Counts applied commands.
     pub(crate) applied: watch::Sender<u64>,
     /// Held while a batch and its command are submitted, to keep them adjacent.
     pub(crate) proposing: tokio::sync::Mutex<()>,
-    /// Whether a state group's command only frees space, and whether it deletes anything.
+    /// Two tests of a state group's command: whether it only frees space, and whether it deletes anything.
     pub(crate) frees_space: OnceLock<(CommandTest, CommandTest)>,
     /// See [`GroupHandle::mark_busy`](crate::GroupHandle::mark_busy).
     pub(crate) is_busy: AtomicBool,
-    /// Whether a state group's leader is about to have its log trimmed.
+    /// Whether a state group's leader has scheduled a trim of the log.
     pub(crate) is_trim_due: AtomicBool,
     /// Whether this leader has recently proposed a deletion from a large state.
     pub(crate) has_deleted: AtomicBool,
@@ -207,8 +207,8 @@ impl GroupShared {
         Ok(shared)
     }
 
-    /// Folds the producer state over the unapplied entries, and infers commits from membership changes. Fails if the
-    /// log does not continue where the state ends. Blocks.
+    /// Rebuilds the tail state from the applied producers and the unapplied entries, and infers commits from membership
+    /// changes. Fails if the log does not continue where the applied state ends. Blocks.
     pub(crate) fn rebuild_tail(&self) -> Result<(), PersistFailure> {
         let (mut tail, from, behind) = {
             let applied = self.applied.read();
@@ -265,7 +265,8 @@ impl GroupShared {
         self.ends.send_if_modified(|ends| {
             trimmed = ends.log_start != now.log_start;
             has_moved = std::mem::replace(ends, now) != now;
-            // Notifying takes eight locks. A later subscriber reads the new value.
+            // Notify only if there are receivers, because notifying takes eight locks. A later subscriber still reads
+            // the new value.
             has_moved && self.ends.receiver_count() > 0
         });
         if has_moved {
@@ -288,7 +289,6 @@ impl GroupShared {
         }
     }
 
-    /// Whether this is a state group.
     pub(crate) fn is_state_group(&self) -> bool {
         self.applied.read().machine.keeps_log_from().is_none()
     }
@@ -307,7 +307,7 @@ impl GroupShared {
         self.snapshot.lock().as_ref()?.position.last
     }
 
-    /// Whether Raft has begun to save no other vote.
+    /// Whether `vote` is still current: Raft has not begun to save a different one.
     pub(crate) fn keeps_vote(&self, vote: Vote) -> bool {
         self.saved_vote.lock().is_none_or(|saved| saved == vote)
     }
@@ -317,7 +317,7 @@ impl GroupShared {
         self.term.load(Ordering::Acquire)
     }
 
-    /// Allocated at the first call: most groups never have a command.
+    /// The state for commands. It is allocated on the first call, because most groups never have a command.
     pub(crate) fn commands(&self) -> &GroupCommands {
         self.commands.get_or_init(Box::default)
     }
@@ -326,7 +326,7 @@ impl GroupShared {
         self.cleaning.get_or_init(Box::default).lock()
     }
 
-    /// Wakes those who watch the commands, after a snapshot has replaced the state.
+    /// Wakes the watchers of applied commands, after a snapshot has replaced the state.
     pub(crate) fn notify_restored(&self) {
         if let Some(commands) = self.commands.get() {
             commands.applied.send_modify(|count| *count += 1);
@@ -338,7 +338,7 @@ impl GroupShared {
         self.applied.read().machine.attached().is_some()
     }
 
-    /// Frees what only a running instance needs. The next one starts without reading the log.
+    /// Frees the memory that only a running instance needs. The next instance starts without reading the log.
     pub(crate) fn hibernate(&self) {
         *self.opened_at.lock() = self.applied.read().position.next();
         self.log.drop_tail_cache();
@@ -359,7 +359,7 @@ impl GroupShared {
         self.bases_moved.store(true, Ordering::Release);
     }
 
-    /// Whether they were invalidated since the last call.
+    /// Whether the cached segment bases were invalidated since the last call.
     pub(crate) fn bases_moved(&self) -> bool {
         self.bases_moved.swap(false, Ordering::AcqRel)
     }

@@ -1,7 +1,8 @@
-//! Checkpoints and the snapshot: tiny, lagging, and durable before anything is purged. All of this blocks.
+//! Stores checkpoints and the snapshot. The snapshot is small, lags behind the applied state, and is durable before
+//! anything is purged. Everything here blocks.
 //!
-//! A checkpoint is the state as of a segment's base. The one at the base up to which the log may go becomes the
-//! snapshot.
+//! A checkpoint is the state as of a segment's base. The checkpoint at the base up to which the log may be purged
+//! becomes the snapshot.
 
 use std::io;
 
@@ -23,9 +24,10 @@ use super::types::{RaftLogId, from_raft};
 const SMALL_CHECKPOINT_BYTES: usize = 1 << 20;
 
 impl GroupShared {
-    /// Whether the checkpoint at `base` is too large to store. An attached machine may grow with the log, so one at
-    /// every base would take quadratic space. A large one is stored once the log since the previous checkpoint is as
-    /// large, which also bounds what a start replays and what a purge leaves.
+    /// Whether the checkpoint at `base` is too large to store. An attached machine may grow with the log, so a
+    /// checkpoint at every base would take quadratic space. A large checkpoint is stored only once the log since the
+    /// previous one is as large as it is. That also bounds how much a start replays, and how much a purge leaves
+    /// behind.
     pub(crate) fn skips_checkpoint(&self, base: LogIndex, bytes: usize) -> bool {
         if bytes <= SMALL_CHECKPOINT_BYTES || !self.has_attached() {
             return false;
@@ -34,7 +36,8 @@ impl GroupShared {
             tracing::warn!(log = %self.log.path().display(), bytes, limit = CHECKPOINT_BYTES_MAX, "state too large for a checkpoint, later segments are kept until it shrinks");
             return true;
         }
-        // An erasure waits until the segments before its order are deleted.
+        // Never skip the checkpoint at an order to clean everything: an erasure waits until the segments before its
+        // order are deleted.
         let first = self
             .log
             .read_entries(base..base.next(), 1)
@@ -53,10 +56,11 @@ impl GroupShared {
     /// Stores the state at a segment's base. Returns false if the caller should retry. A failure slows the next start
     /// and delays purges.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {
-        // Before the sync: the ids of transient entries that a power cut takes are used again.
+        // Read the commit index before the sync, so that it names a durable entry. If a power cut takes transient
+        // entries, their ids are used again.
         let committed = *self.committed.lock();
-        // The applied state may be ahead of the durable log. After a power cut openraft would see a gap and wipe the
-        // log.
+        // Sync first, because the applied state may be ahead of the durable log. After a power cut openraft would
+        // otherwise see a gap and wipe the log.
         let stored = self.log.sync().map_err(io::Error::other).and_then(|()| {
             match self.log.write_checkpoint(base, state) {
                 // Truncated or purged meanwhile.
@@ -80,7 +84,8 @@ impl GroupShared {
     /// id until the log is purged up to it, even across a restart.
     pub(crate) fn advance_snapshot(&self) -> Result<Option<RaftLogId>, CheckpointError> {
         if let Some(newer) = self.newer_snapshot()? {
-            // An attached machine refers to records. After a power cut it must not lack the commands that freed them.
+            // An attached machine refers to records. The commands that released the records must be durable before the
+            // purge, or after a power cut the machine would refer to deleted records.
             let applied = self.applied.read().position.next();
             if self.has_attached() && self.log.ends().durable_index < applied {
                 self.log.sync()?;
@@ -132,14 +137,14 @@ impl GroupShared {
         Ok(())
     }
 
-    /// Makes what is applied now the snapshot.
+    /// Stores the current applied state as the snapshot.
     pub(crate) fn snapshot_applied(&self) -> io::Result<()> {
         let (position, frozen) = {
             let applied = self.applied.read();
             (applied.position.clone(), applied.freeze())
         };
         let bytes = Bytes::clone(&frozen);
-        // As with a checkpoint.
+        // Sync first, as for a checkpoint: the snapshot must not be ahead of the durable log.
         self.log.sync().map_err(io::Error::other)?;
         let kept = self.keep_snapshot(StoredSnapshot { position, bytes });
         kept.map_err(io::Error::other)
@@ -166,7 +171,7 @@ impl GroupShared {
         };
         let deleted_below = snapshot.deleted_below(&self.log);
         self.keep_snapshot(snapshot)?;
-        // openraft purges later: meanwhile the state would be seen ahead of its log.
+        // Purge now, because openraft purges only later, and until then the state would be ahead of its log.
         if let Some(last) = last
             && last.index >= self.log.ends().end_index.get()
         {
@@ -181,11 +186,12 @@ impl GroupShared {
         Ok(())
     }
 
-    /// Replaces the applied state. A partition's is decoded and dropped outside the lock, which its core takes.
+    /// Replaces the applied state. For a partition, the new state is decoded and the old one dropped outside the lock,
+    /// because the group's core takes that lock.
     fn restore(&self, bytes: &[u8], deleted_below: Offset) -> Result<(), String> {
         let blank = self.applied.read().machine.blank();
         if let Machine::Commands(_) = blank {
-            // Readers hold a handle to a state group's machine.
+            // Restore in place, because readers hold a handle to a state group's machine.
             return self.applied.write().restore(bytes);
         }
         let mut restored = Applied::new(blank);

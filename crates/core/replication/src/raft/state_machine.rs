@@ -57,7 +57,8 @@ impl RaftStateMachine<Types> for GroupStateMachine {
         Ok(())
     }
 
-    /// The snapshot that the keeper has stored; `force` asks for one of what is applied now.
+    /// Returns a builder for the snapshot that the keeper has stored or, with `force`, for a snapshot of the applied
+    /// state.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         if !force && self.shared.snapshot.lock().is_none() {
             return None;
@@ -95,7 +96,7 @@ fn current(shared: &GroupShared) -> Option<RaftSnapshot> {
     let stored = shared.snapshot.lock().clone()?;
     Some(RaftSnapshot {
         meta: stored.position.meta(),
-        // The network reads bytes that are only on disk when it sends them.
+        // The bytes are empty if they are only on disk. The network layer then reads them when it sends the snapshot.
         snapshot: stored.cached.unwrap_or_default(),
     })
 }

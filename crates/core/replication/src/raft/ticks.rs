@@ -6,9 +6,10 @@
 //! request time, and stands for election no later. (If the target of a leadership transfer fails, it could have stood
 //! up to a sixth of a timeout earlier.)
 //!
-//! A quiet group's heartbeats repeat the last one, or pulses replace them. openraft sees neither, and its lease seems to
-//! end. So this module keeps the lease, and resumes the ticks only when an election is due. A leadership transfer
-//! does not shorten that wait, so a quiet group whose heir fails elects after a whole timeout.
+//! A quiet group's heartbeats repeat the last one, or pulses replace them. openraft sees neither, and believes that the
+//! lease has ended. So this module tracks the lease, and resumes the ticks only when an election is due. A leadership
+//! transfer does not shorten that wait, so if the transfer's target fails, a quiet group holds an election only after a
+//! whole timeout.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -21,14 +22,15 @@ use crate::process;
 use crate::pulse::Ticket;
 use crate::settings::ReplicationSettings;
 
-/// The clock of one group's instances.
+/// The timer state of one group, shared by its successive instances.
 pub(crate) struct Ticks {
     pub(crate) heartbeat: Duration,
     election_timeout: Duration,
     contact: Mutex<LeaderContact>,
 }
 
-/// What a follower knows once it has accepted a request. A heartbeat that says the same only renews the lease.
+/// A follower's vote, log position and commit index after it has accepted a request. A heartbeat with the same values
+/// only renews the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FollowerPosition {
     pub(crate) vote: Vote,
@@ -37,7 +39,7 @@ pub(crate) struct FollowerPosition {
 }
 
 impl FollowerPosition {
-    /// A follower that holds the leader's whole log, and knows it to be committed.
+    /// The position of a follower that holds the leader's whole log, and knows that it is committed.
     pub(crate) fn level(vote: Vote, last: RaftLogId) -> Self {
         Self {
             vote,
@@ -53,7 +55,7 @@ struct LeaderContact {
     heard: Option<Instant>,
     /// Arrival time of the last heartbeat that was answered without openraft.
     repeated: Option<Instant>,
-    /// `None` unless [`Ticks::follow`] runs.
+    /// The position that a heartbeat may repeat. `None` unless [`Ticks::follow`] runs.
     accepted: Option<FollowerPosition>,
     follows: bool,
     /// Held while the group rests.
@@ -79,7 +81,8 @@ impl Ticks {
         contact.accepted = position.filter(|_| contact.follows);
     }
 
-    /// Renews the lease if the heartbeat says nothing new, and no election can be under way.
+    /// Renews the lease and returns true, if the heartbeat repeats the accepted position and no election can be under
+    /// way.
     pub(crate) fn takes_repeat(&self, heartbeat: FollowerPosition) -> bool {
         let mut contact = self.contact.lock();
         let takes =
@@ -90,7 +93,7 @@ impl Ticks {
         takes
     }
 
-    /// The leader's last heartbeat or pulse, if openraft has not seen it.
+    /// The time of the leader's last heartbeat or pulse, if openraft has not seen it.
     pub(crate) fn repeated_at(&self) -> Option<Instant> {
         let contact = self.contact.lock();
         contact
@@ -104,7 +107,8 @@ impl Ticks {
         self.contact.lock().silence()
     }
 
-    /// Lets pulses renew the lease, unless another request was accepted after `position`.
+    /// Keeps the ticket, so that pulses renew the lease. Returns false if another request was accepted after
+    /// `position`.
     pub(crate) fn takes_ticket(&self, position: FollowerPosition, ticket: Ticket) -> bool {
         let mut contact = self.contact.lock();
         contact.end_ticket();
@@ -112,17 +116,19 @@ impl Ticks {
         contact.ticket.is_some()
     }
 
-    /// A ticket confirms the leader, so it must end before this replica votes or stands.
+    /// Ends the ticket, if any. An open ticket confirms the leader, so it must end before this replica votes or stands
+    /// for election.
     pub(crate) fn end_ticket(&self) {
         self.contact.lock().end_ticket();
     }
 
-    /// The last pulse of a resting leader. This follower had then applied the whole log.
+    /// The time of a resting leader's last pulse. At that time this follower had applied the whole log.
     pub(crate) fn pulsed_at(&self) -> Option<Instant> {
         self.contact.lock().pulsed_at()
     }
 
-    /// Lets the clock of a follower tick, by `tick`, only while its leader is silent.
+    /// Switches a follower's openraft ticks on and off through `tick`, so that they run only while its leader is
+    /// silent.
     pub(crate) async fn follow(&self, tick: impl Fn(bool)) -> Infallible {
         let timeout = self.election_timeout;
         let jitter = part_of(timeout / 4);
@@ -176,7 +182,7 @@ impl Drop for FollowGuard<'_> {
     }
 }
 
-/// A random part.
+/// A random fraction of `time`.
 pub(crate) fn part_of(time: Duration) -> Duration {
     time * (process::random_u64() % 1000) as u32 / 1000
 }

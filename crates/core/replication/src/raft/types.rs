@@ -69,10 +69,10 @@ pub(crate) fn from_raft(id: RaftLogId) -> io::Result<LogId> {
     })
 }
 
-/// A term that fits a batch header.
+/// Converts a term to one that fits a batch header.
 ///
 /// # Errors
-/// It does not: this broker refuses to lead in it.
+/// The term is too large. This broker refuses to lead in such a term.
 pub(crate) fn to_term(term: u64) -> io::Result<Term> {
     let too_large = || {
         io::Error::other(format!(

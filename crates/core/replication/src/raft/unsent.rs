@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 
 use super::types::RaftLogId;
 
-/// The positions of a group's followers. An unreachable one has none, and later gets its entries from the files.
+/// The send positions of a group's followers. An unreachable follower has none, and later gets its entries from the
+/// files.
 #[derive(Default)]
 pub(crate) struct UnsentEntries(Mutex<Vec<Weak<AtomicU64>>>);
 

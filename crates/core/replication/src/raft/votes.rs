@@ -4,8 +4,8 @@
 //! key    the group's
 //! value  u64 term, u64 candidate, u8 committed, then, if known, u64 term and u64 index of the last committed entry
 //! ```
-//! The committed entry is a hint that rides along: it may be older than the truth, and newer than what the disk holds
-//! of the log.
+//! The committed entry is only a hint that is stored with the vote. It may be behind the real commit index, and ahead
+//! of the part of the log that is on disk.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -95,7 +95,7 @@ impl Votes {
 
     /// Records the committed hint, which becomes durable with the next vote of any group.
     pub(crate) fn record_committed(&self, key: &[u8], committed: RaftLogId) -> io::Result<()> {
-        // Held, so that a vote that is saved meanwhile is not overwritten with the old one.
+        // The lock is held throughout, so that a concurrently saved vote is not overwritten with the old one.
         let mut rows = self.rows.lock();
         let Some(stored) = rows.get(key) else {
             return Ok(());
@@ -121,7 +121,7 @@ impl Votes {
         }
     }
 
-    /// Returns what was there before.
+    /// Sets a row without syncing; an empty value deletes it. Returns the previous value.
     fn put(&self, key: &[u8], value: Vec<u8>) -> Result<Option<Vec<u8>>, JournalError> {
         let mut rows = self.rows.lock();
         self.journal.append(key, &value)?;
@@ -133,7 +133,7 @@ impl Votes {
 
     fn sync(&self) -> Result<(), JournalError> {
         self.journal.sync().inspect_err(|error| {
-            // On a full disk it is tried again.
+            // A transient failure, such as a full disk, stops no group: the caller retries.
             if matches!(error, JournalError::Failed(failed) if !failed.is_final) {
                 return;
             }

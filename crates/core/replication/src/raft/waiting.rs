@@ -16,7 +16,7 @@ use super::responder::{Proposer, WriteOutcome};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProposalPosition(u64);
 
-/// The proposers that wait, in the order of their proposals.
+/// The waiting proposers, in the order of their proposals.
 #[derive(Default)]
 pub(crate) struct PendingProposals {
     queue: Mutex<ProposalQueue>,
@@ -81,8 +81,8 @@ impl PendingProposals {
         self.queue.lock().waiters.shrink_to_fit();
     }
 
-    /// Answers all proposers with "unknown". For a closed group: a proposal that raced the shutdown may have no other
-    /// answer.
+    /// Answers all proposers with an unknown outcome. Called when the group has closed, because a proposal that raced
+    /// the shutdown may get no other answer.
     pub(crate) fn give_all_up(&self) {
         let waiters = {
             let mut queue = self.queue.lock();
@@ -125,7 +125,7 @@ impl ProposalQueue {
         waiter
     }
 
-    /// Keeps the front of the queue a pending proposal.
+    /// Removes answered slots from the front, so that the first slot is always a pending proposal.
     fn drop_answered(&mut self) {
         while let Some(None) = self.waiters.front() {
             self.waiters.pop_front();

@@ -19,7 +19,7 @@
 //! handed    u8 version, then u8 0 | u8 1, vote expected, vote found | u8 2, id expected, id flushed
 //! hibernated u8 version, then u8 0 holds the ticket | u8 1 not yet | u8 2 has another vote or log
 //! ```
-//! Terms above what a batch can hold are refused here: to save one would stop the group.
+//! Decoding refuses a term that is too large for a batch header, because saving it would stop the group.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::batch::{Batch, HEADER_BYTES};
@@ -35,7 +35,7 @@ use crate::pulse::TicketId;
 
 const VERSION: u8 = 1;
 const VOTE_BYTES: usize = 17;
-/// An append's bytes without headers, at most.
+/// The maximum size of an append's head, without the batch headers.
 const APPEND_BYTES_MAX: usize = 1 + VOTE_BYTES + 2 * 17 + 4;
 
 /// An AppendEntries request. Decoding does not check the batches' CRCs.
@@ -164,13 +164,13 @@ pub(crate) fn decode_vote_response(mut bytes: &[u8]) -> Option<VoteResponse<Type
 /// The header of a snapshot part. A snapshot may be larger than one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotPart {
-    /// The leader's.
+    /// The leader's vote.
     pub(crate) vote: Vote,
     /// CRC-32 of the whole snapshot.
     pub(crate) checksum: u32,
     /// Size of the whole snapshot.
     pub(crate) bytes: u64,
-    /// Where the part begins.
+    /// The part's byte offset in the snapshot.
     pub(crate) at: u64,
 }
 
@@ -265,7 +265,7 @@ pub(crate) fn decode_transfer_response(mut bytes: &[u8]) -> Option<TransferLeade
     bytes.is_empty().then_some(response)
 }
 
-/// A hibernating leader's request that a follower hibernate too.
+/// A leader's request that a follower hibernate or rest with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Hibernate {
     pub(crate) ticket: TicketId,
@@ -307,7 +307,7 @@ impl Hibernate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hibernated {
     HoldsTicket = 0,
-    /// The follower has taken it as a heartbeat only.
+    /// The follower holds no ticket, and has accepted the request only as a heartbeat.
     NotYet = 1,
     /// The follower has another vote or log.
     Differs = 2,

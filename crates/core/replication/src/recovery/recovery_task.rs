@@ -8,7 +8,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::process;
 
-/// Started once; can be stopped at any time.
+/// A background task that is started once, and can be stopped at any time.
 pub(crate) struct RecoveryTask {
     /// The task's name in log lines.
     what: &'static str,

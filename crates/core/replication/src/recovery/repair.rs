@@ -1,8 +1,8 @@
 //! Repair of a damaged replica, which stays stopped while its missing entries are copied from other replicas.
 //!
-//! It neither votes nor acknowledges, and stays responsible for every entry that it held. Entries are copied from any
-//! replica that has the same index and term, even one that is damaged elsewhere and under repair itself. Only a
-//! quorum-confirmed leader may establish more: that the committed log has another term at a missing index (the log is
+//! The replica neither votes nor acknowledges, and stays responsible for every entry that it held. Entries are copied
+//! from any replica that has the same index and term, even one that is damaged elsewhere and under repair itself. Only
+//! a quorum-confirmed leader may establish more: that the committed log has another term at a missing index (the log is
 //! then truncated from there), or that the entries are purged below its snapshot (which is then installed). A lost
 //! local snapshot is replaced by the leader's or, without a leader, by that of any replica that reaches far enough. If
 //! part of the last segment is unreadable, the log end is unknown. The replica must then copy up to that leader's log

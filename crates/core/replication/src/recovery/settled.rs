@@ -1,5 +1,5 @@
 //! Copies settled records from other replicas: before a snapshot that relies on them is installed, and after damage.
-//! [`SettledCopy`] says why any replica that has settled far enough will do.
+//! [`SettledCopy`] explains why any replica that has settled far enough is a valid source.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -20,9 +20,10 @@ pub(crate) struct SettledCopier {
     files: Arc<SettledFiles>,
     others: RecoveryClient,
     pace: Arc<CatchUpLimiter>,
-    /// Whether the throttle of moves applies.
+    /// Whether the throttle for replica moves applies.
     is_move: bool,
-    /// A running group deletes its segments as the copy replaces them, which a full disk depends on.
+    /// The running group, if any. Its keeper is woken after each part to delete the segments that the copy replaces, or
+    /// the copy could not finish on a full disk.
     group: Weak<GroupShared>,
 }
 
@@ -41,7 +42,8 @@ impl SettledCopier {
         }
     }
 
-    /// It does not keep the group alive: a copy fails once the log is closed.
+    /// Creates a copier for a running group. The copier does not keep the group alive: a copy fails once the log is
+    /// closed.
     pub(crate) fn of(group: &RaftGroup, replicas: OtherReplicas) -> Self {
         Self {
             files: group.shared.log.settled_or_empty().clone(),
@@ -85,7 +87,7 @@ impl SettledCopier {
         let mut sources = (self.others.replicas)();
         while let Some(wanted) = copy.wanted() {
             let part = match self.others.settled(&mut sources, wanted).await {
-                // The others may be damaged where this file is not.
+                // In a repair, fall back on the local file: the other replicas may be damaged where it is intact.
                 Err(reason) if !wanted.extends => read(Some(self.files.clone()), wanted)
                     .await
                     .map_err(|_| reason)?,
@@ -106,7 +108,7 @@ impl SettledCopier {
     }
 }
 
-/// Answers another replica's request, after showing the part to `lent`.
+/// Answers another replica's request for settled records. Calls `lent` with the part before returning the reply.
 pub(crate) async fn serve(
     files: Option<Arc<SettledFiles>>,
     wanted: WantedPart,

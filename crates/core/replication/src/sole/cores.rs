@@ -11,23 +11,24 @@ use crate::core_tasks::CoreTasks;
 
 const ROUNDS_AT_ONCE: usize = 32;
 
-/// A core takes another's writer while fewer than this wait for it. That many rounds cost less than waking a thread.
+/// A core runs a writer of another core only while fewer than this many writers are in its queue. That many rounds cost
+/// less than waking a thread.
 const NEARBY_WRITERS_MAX: usize = 4;
 
 thread_local! {
     static HERE: RefCell<Weak<SoleCore>> = const { RefCell::new(Weak::new()) };
 }
 
-/// The queue of one core. A writer is in at most one queue, once.
+/// One core's queue of sole writers that have work. A writer is in at most one queue, at most once.
 pub(crate) struct SoleCore {
-    /// Shared by the cores of one data directory, which stop together.
+    /// Identifies the data directory by pointer equality. The cores of one data directory stop together.
     family: Arc<()>,
     writers: mpsc::UnboundedSender<Weak<SoleWriter>>,
     waiting: AtomicUsize,
 }
 
 impl SoleCore {
-    /// The task ends after its last writer.
+    /// Creates the queue, and spawns its task. The task ends after the last writer is dropped.
     pub(crate) fn start(tasks: &CoreTasks, family: Arc<()>) -> Arc<Self> {
         let (writers, scheduled) = mpsc::unbounded_channel();
         let waiting = AtomicUsize::new(0);
@@ -40,7 +41,7 @@ impl SoleCore {
         core
     }
 
-    /// The calling thread's core, if it is another one and has little to do.
+    /// The calling thread's core, if it is a different core of the same data directory and has little to do.
     pub(super) fn nearer(&self) -> Option<Arc<Self>> {
         let here = HERE.with_borrow(Weak::upgrade)?;
         let is_nearer = !std::ptr::eq(&*here, self)
@@ -69,7 +70,8 @@ async fn run(core: Weak<SoleCore>, mut scheduled: mpsc::UnboundedReceiver<Weak<S
             }
         }
         if !scheduled.is_empty() {
-            // A round may write megabytes, so tokio's budget of 128 would hold up the core's sockets and timers.
+            // Yield explicitly: a round may write megabytes, so tokio's budget of 128 operations would delay the core's
+            // sockets and timers for too long.
             tokio::task::yield_now().await;
         }
     }

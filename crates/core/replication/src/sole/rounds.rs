@@ -15,13 +15,14 @@ use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::raft::shared::GroupShared;
 use crate::raft::types::{Payload, RaftLogEntry, to_raft, to_term};
 
-/// Dropping it gives the remaining proposers an unknown outcome. It must be dropped after any error.
+/// The entries that a sole writer has in flight. Dropping this value gives the remaining proposers an unknown outcome.
+/// It must be dropped after any error.
 pub(super) struct SoleRounds {
     shared: Arc<GroupShared>,
     applier: Applier,
-    /// Appended and not yet applied.
+    /// The entries that are appended but not yet applied.
     entries: VecDeque<RaftLogEntry>,
-    /// One for each entry.
+    /// The proposer of each entry, in the same order.
     proposers: VecDeque<Proposer>,
 }
 
@@ -35,7 +36,7 @@ impl SoleRounds {
         }
     }
 
-    /// `on_durable` gets the end of these entries.
+    /// Appends the proposals. `on_durable` receives the end index of these entries.
     pub(super) fn append(
         &mut self,
         term: u64,
@@ -60,7 +61,8 @@ impl SoleRounds {
                 payload: Payload::Normal(proposal),
             });
         let mut decided = DecidedEntries::new(&self.shared, entries)?;
-        // Their proposer has judged by the applied state.
+        // The proposer judged these entries transient by the applied state, which is valid only if no earlier entry is
+        // pending.
         decided.is_transient = is_transient && self.entries.is_empty();
         for (batch, index) in decided.batches.iter().zip(indexes()) {
             self.entries.push_back(entry::to_apply(index, batch)?);

@@ -108,7 +108,8 @@ impl LogCopier {
         self.pace.take(bytes).await;
         let log = self.log.clone();
         let appended = blocking(move || {
-            // The replica has held these entries, or most of them, when producers were stopped.
+            // Use a priority above producers: the replica held most or all of these entries before, on a disk that may
+            // since have stopped producers.
             let space = log.reserve_replicated(model::SpacePriority::Forwarding, bytes);
             let _space = space.map_err(io::Error::other)?;
             let appended = match batches.iter().rposition(cleans_all) {
@@ -139,7 +140,7 @@ fn valid_prefix(first: LogIndex, batches: Vec<Batch>, summary: &ReplicaLogSummar
 /// Where two logs diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Common {
-    /// After this entry; `None` if both start at index 0 and share nothing.
+    /// The logs agree up to and including this entry; `None` if both start at index 0 and share nothing.
     After(Option<LogIndex>),
     /// The leader has purged the entries that follow this log.
     Deleted,
@@ -203,7 +204,8 @@ fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
         if here.is_some() && here == there {
             return behind(Some(last));
         }
-        // They differ for as long as neither changes term: continue before the later term start.
+        // The logs differ over the whole stretch in which neither changes term, so continue before the later of the two
+        // term starts.
         let before = starts.iter().copied().filter(|start| *start <= last).max();
         end = before.unwrap_or(LogIndex::ZERO);
     }

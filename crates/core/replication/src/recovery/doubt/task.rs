@@ -75,7 +75,7 @@ impl DoubtTask {
                     Some(since) => break (log, since),
                     None => return DoubtEnded::Otherwise,
                 },
-                // The caller that opens the group has the damage repaired first.
+                // Damage ends the wait: the caller that opens the group will have it repaired first.
                 Ok(Err(error)) if is_damage(&error) => return DoubtEnded::Otherwise,
                 Ok(Err(error)) => self.report(&what, None, error.to_string()),
                 Err(error) => self.report(&what, None, error.to_string()),
@@ -132,7 +132,8 @@ impl DoubtTask {
         Ok(())
     }
 
-    /// Ends the doubt with the remaining entries, in a new term in which no leader counts on this replica.
+    /// Accepts the loss: ends the doubt with the entries that can still be found. The replica enters a new term, in
+    /// which no leader counts its old acknowledgements.
     async fn accept(
         &self,
         what: &RecoveringReplica,

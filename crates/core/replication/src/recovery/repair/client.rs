@@ -17,7 +17,7 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Returns the currently known other replicas of a group.
 pub type OtherReplicas = Arc<dyn Fn() -> Vec<ReplicaId> + Send + Sync>;
 
-/// The other replicas of a group.
+/// Sends recovery requests to the other replicas of a group.
 #[derive(Clone)]
 pub(crate) struct RecoveryClient {
     pub(crate) peers: Arc<dyn Peers>,
@@ -41,7 +41,8 @@ impl RecoveryClient {
         entries.ok_or_else(|| format!("malformed response from replica {from}"))
     }
 
-    /// A part from the first of `sources` that has it. Those that fail move to the back.
+    /// Fetches a part of the settled records from the first of `sources` that has it. Sources that fail move to the
+    /// back.
     pub(crate) async fn settled(
         &self,
         sources: &mut [ReplicaId],

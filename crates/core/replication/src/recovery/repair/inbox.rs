@@ -54,7 +54,7 @@ async fn entries(repair: UnderRepair, first: LogIndex, end: LogIndex) -> Result<
     }
 }
 
-/// The stored snapshot is usable even while entries after it are missing here.
+/// Serves the stored snapshot, which is usable even while entries after it are missing here.
 async fn snapshot(repair: UnderRepair, from: u64) -> Result<PeerReply, String> {
     let read = process::blocking(move || {
         let repair = repair.lock();

@@ -64,9 +64,9 @@ impl RepairPass {
         }
     }
 
-    /// Installs the snapshot of any replica, leader or not. It replaces a lost snapshot if it reaches the log's first
-    /// entry, or entries that no replica has if it covers the first of them. Returns false if no replica has such a
-    /// snapshot.
+    /// Installs the snapshot of any replica, leader or not. To replace a lost snapshot, it must reach the log's first
+    /// entry. To replace entries that no replica has, it must cover the first of them. Returns false if no replica has
+    /// such a snapshot.
     ///
     /// With too few intact replicas there is no leader, and those that purged the missing entries may be waiting for
     /// this replica's vote. A snapshot holds only committed state, whichever replica stored it.
@@ -98,7 +98,7 @@ impl RepairPass {
         taken.await?.map_err(|error| error.to_string())
     }
 
-    /// Copies the settled records that a snapshot relies on. Returns false if they were here.
+    /// Copies the settled records that a snapshot relies on. Returns false if none was missing.
     async fn copy_settled(&self, snapshot: &Bytes) -> Result<bool, String> {
         let Some(end) = settled_end_of(snapshot) else {
             return Ok(false);
@@ -187,7 +187,8 @@ impl RepairPass {
             .map_err(|error: RepairError| error.to_string())
     }
 
-    /// A replica that never saved a vote has acknowledged nothing, so its unreadable tail need not be restored.
+    /// If the tail is unreadable but the replica never saved a vote, gives up the tail: such a replica has acknowledged
+    /// nothing. Returns whether that was the case.
     async fn reach_nothing(&self) -> Result<bool, String> {
         let votes = self.votes.clone();
         let reached = self.with(move |repair| {
@@ -200,8 +201,8 @@ impl RepairPass {
         reached.await?.map_err(|error| error.to_string())
     }
 
-    /// If the tail is unreadable, requires copies up to the leader's log end and raises the vote to its term, as if it
-    /// had sent them. Returns false otherwise.
+    /// If the tail is unreadable, requires the log to be copied up to the leader's log end, and raises the vote to the
+    /// leader's term, as if the leader had sent those entries. Returns false if the tail is readable.
     async fn reach(&self, leader: ReplicaId, summary: &ReplicaLogSummary) -> Result<bool, String> {
         let (votes, end) = (self.votes.clone(), summary.end);
         let Some((term, _)) = summary.rank() else {
@@ -301,8 +302,8 @@ fn follow(
     Ok(is_other)
 }
 
-/// Replaces a lost snapshot with the leader's. If that is before the local log start, the start moves back to it and
-/// the gap is copied.
+/// Replaces a lost snapshot with the leader's. If the leader's snapshot is before the local log start, the log start
+/// moves back to it, and the gap is copied.
 fn replace_snapshot(
     repair: &mut LogRepair,
     summary: &ReplicaLogSummary,

@@ -23,7 +23,7 @@ pub(crate) struct RepairTask {
     task: RecoveryTask,
 }
 
-/// The log, from the end of its scan to the end of the repair.
+/// The log under repair. `Some` from the end of its scan to the end of the repair.
 pub(super) type UnderRepair = Arc<Mutex<Option<LogRepair>>>;
 
 impl RepairTask {

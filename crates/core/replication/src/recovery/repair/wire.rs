@@ -24,7 +24,8 @@ use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log, SettledPart, Wante
 
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
-/// Just below the smallest frame limit, so that what older versions could receive is still sent whole.
+/// A snapshot up to this size is sent in one response. The size is just below the smallest frame limit, so that older
+/// versions still get every snapshot whole that they are able to receive.
 const SNAPSHOT_WHOLE_BYTES_MAX: usize = 19 << 20;
 const SNAPSHOT_PART_BYTES: usize = 8 << 20;
 
@@ -152,7 +153,7 @@ impl ReplicaLogSummary {
         Some((self.term_at(self.end.previous()?)?, self.end))
     }
 
-    /// The term of an entry that the log holds; `None` below its first term and at its end.
+    /// The term of the entry at `index`; `None` before the log's first term, and from the log's end on.
     pub(crate) fn term_at(&self, index: LogIndex) -> Option<Term> {
         let behind = self.terms.partition_point(|(_, first, _)| *first <= index);
         let (term, ..) = self.terms.get(behind.checked_sub(1)?)?;
