@@ -12,7 +12,7 @@ use tokio::time::sleep;
 /// The unit of the semaphore; smaller requests are not counted.
 const PERMIT_BYTES: usize = 1 << 10;
 
-/// How often a partly received request retries its next step.
+/// How often a partly received request tries again to get more memory.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The memory that requests may take while they arrive.
@@ -24,7 +24,7 @@ pub struct RequestMemoryPool {
     reserve: Arc<Semaphore>,
 }
 
-/// The memory of one request, until this is dropped.
+/// The memory that one request holds. Dropping this value returns the memory to the pool.
 #[derive(Debug)]
 pub struct RequestMemory {
     memory: RequestMemoryPool,
@@ -32,7 +32,7 @@ pub struct RequestMemory {
     reserve: Option<OwnedSemaphorePermit>,
 }
 
-/// The memory of a call's last large message, shared by the reader of its body and its handler.
+/// The memory of a gRPC call's last large message. The task that reads the body and the call's handler share it.
 #[derive(Clone, Debug, Default)]
 pub struct MessageReservation(Arc<Mutex<Option<RequestMemory>>>);
 
@@ -46,7 +46,7 @@ impl MessageReservation {
 impl RequestMemoryPool {
     /// A budget of `bytes` for requests of up to `request_bytes_max`.
     pub fn new(request_bytes_max: usize, bytes: usize) -> Self {
-        // The reserve is for one request; small settings leave as much to the others.
+        // The reserve must hold one request, but takes at most half of a small budget.
         let reserve = request_bytes_max.min(bytes / 2);
         let permits = ((bytes - reserve) / PERMIT_BYTES).min(u32::MAX as usize);
         Self {
@@ -84,8 +84,8 @@ impl RequestMemory {
 
     /// Waits until the request may hold `bytes` in total.
     ///
-    /// Partly received requests could deadlock. So when no memory is free, one request at a time, however small,
-    /// completes in the reserve.
+    /// Partly received requests could deadlock, each holding memory that another needs. When no memory is free, one
+    /// request at a time, however small, therefore takes the reserve and can complete.
     pub async fn grow(&mut self, bytes: usize) {
         if self.try_grow(bytes) {
             return;
@@ -99,8 +99,9 @@ impl RequestMemory {
         self.reserve = reserve;
     }
 
-    /// Only requests that hold nothing yet queue, and their first steps are small: a large step at the head of the
-    /// queue would collect all that is free, and small requests would wait for it.
+    /// Waits for memory from the pool. Only a request that holds nothing yet joins the semaphore's queue, because its
+    /// first step is small; the others poll. A large step at the head of the queue would collect all free memory, and
+    /// small requests would wait behind it.
     async fn take(&mut self, bytes: usize) {
         let first_step = self
             .memory

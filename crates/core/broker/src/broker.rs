@@ -37,9 +37,11 @@ pub struct Broker {
     pub(crate) partitions: PartitionTable,
     pub(crate) produce_budget: ByteBudget,
     pub(crate) fetch_budget: FetchBudget,
-    /// Bounds how many batches are decompressed at a time to check their records.
+    /// Bounds how many batches are decompressed at a time to check their records. The first semaphore is for compacted
+    /// topics, the second for all others.
     pub(crate) surveys: [Arc<tokio::sync::Semaphore>; 2],
-    /// The same for searches for offsets. They wait for the disk, so producers share no permits with them.
+    /// Bounds how many offset searches run at a time. Searches wait for the disk, so they share no permits with
+    /// producers.
     pub(crate) searches: Arc<tokio::sync::Semaphore>,
     pub(crate) producer_ids: ProducerIds,
     /// Serializes automatic topic creation, so that a topic is proposed once.
@@ -48,27 +50,27 @@ pub struct Broker {
     pub(crate) coordinators: CoordinatorShards,
     pub(crate) deletions: Arc<NoticedDeletions>,
     pub(crate) markers_due: tokio::sync::Notify,
-    /// Set when the start begins.
+    /// What the services have registered. Set at the beginning of `StartingBroker::start`.
     pub(crate) services: OnceLock<RegisteredServices>,
     pub(crate) meters: Arc<BrokerMeters>,
     pub(crate) security: Arc<BrokerSecurity>,
     pub(crate) background: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) stop: watch::Sender<bool>,
-    /// Whether this start's registration is applied here.
+    /// Whether this broker has registered with the cluster since it started, and has applied that registration.
     pub(crate) registered: watch::Sender<bool>,
     /// Why registration is still pending.
     pub(crate) joining: Mutex<Option<String>>,
     /// Why the cluster rejected this broker permanently.
     pub(crate) rejection: watch::Sender<Option<Arc<StartError>>>,
     pub(crate) started: Instant,
-    /// Whether it has been ready since this start.
+    /// Whether the broker has been ready at any time since it started.
     pub(crate) was_ready: AtomicBool,
     /// Whether the broker is transferring its leaderships before a shutdown.
     pub(crate) leaving: AtomicBool,
 }
 
 impl Broker {
-    /// The settings it was started with.
+    /// The settings that the broker was started with.
     pub fn settings(&self) -> &BrokerSettings {
         &self.settings
     }
@@ -78,12 +80,13 @@ impl Broker {
         self.replication.settings().replica
     }
 
-    /// Whether this start's registration is applied here.
+    /// Whether this broker has registered with the cluster since it started, and has applied that registration.
     pub fn is_registered(&self) -> bool {
         *self.registered.borrow()
     }
 
-    /// Marks this start as registered. One lock covers both flags, so that no reader sees one without the other.
+    /// Marks the broker as registered, here and in the access state. One lock covers both flags, so that no reader sees
+    /// one without the other.
     pub(crate) fn set_registered(&self) {
         self.registered.send_modify(|registered| {
             *registered = true;
@@ -99,8 +102,8 @@ impl Broker {
         let _ = registered.wait_for(|registered| *registered).await;
     }
 
-    /// Checks that this start's registration is applied here. Until then the metadata dates from the previous run and
-    /// must not be shown to clients.
+    /// Checks that this broker has applied the registration of its current start. Until then the local metadata dates
+    /// from the previous run and must not be shown to clients.
     pub fn joined(&self) -> Result<(), NotJoined> {
         if self.is_registered() {
             return Ok(());
@@ -141,7 +144,7 @@ impl Broker {
         }
     }
 
-    /// Sleeps. False once shutdown has begun.
+    /// Sleeps for `time`. Returns false as soon as shutdown has begun.
     pub(crate) async fn pause(&self, time: Duration) -> bool {
         self.until_shutdown(sleep(time)).await.is_some()
     }

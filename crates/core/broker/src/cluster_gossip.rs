@@ -41,7 +41,7 @@ pub trait ClusterGossip: Send + Sync + 'static {
     /// Drops the gossip about a deleted group.
     fn forget(&self, group: GroupId);
 
-    /// Drops old gossip about all other topics, which arrived after their deletion.
+    /// Drops old gossip about topics that are not in the given set. Such gossip can arrive after a topic's deletion.
     fn forget_all_but(&self, _topics: &HashSet<TopicId>) {}
 
     /// Updates the brokers to connect to.
@@ -66,33 +66,33 @@ pub struct LeaderView {
 /// A broker's load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BrokerLoad {
-    /// The bytes of all its logs.
+    /// The size of all the broker's logs, in bytes.
     pub disk_bytes: u64,
-    /// How many partitions have a replica there.
+    /// How many partitions have a replica on the broker.
     pub replicas: u64,
-    /// How many of them lead.
+    /// How many partitions the broker leads.
     pub leaders: u64,
-    /// Whether it is transferring its leaderships because it drains or stops.
+    /// Whether the broker is transferring its leaderships because it drains or stops.
     pub is_leaving: bool,
-    /// The most replicas that it takes; earlier versions do not say.
+    /// The most replicas that the broker accepts; `None` from older versions.
     pub replicas_max: Option<u64>,
-    /// Bytes that are free on its disk; earlier versions do not say.
+    /// The free bytes on the broker's disk; `None` from older versions.
     pub free_bytes: Option<u64>,
-    /// What may still be written to its disk; earlier versions do not say.
+    /// How many bytes each priority may still write to the broker's disk; `None` from older versions.
     pub headroom: Option<DiskHeadroom>,
-    /// Whether its waiting messages have reached their memory budget.
+    /// Whether the messages waiting in the broker's queues have reached their memory budget.
     pub is_queue_memory_full: bool,
 }
 
-/// Where a broker is.
+/// A broker's ids and peer address.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAddress {
     pub broker: BrokerId,
     pub replica: ReplicaId,
-    /// Where other brokers reach it: `host:port`.
+    /// The address that other brokers connect to: `host:port`.
     pub peer_address: String,
-    /// Whether it is fully decommissioned.
+    /// Whether the broker is fully decommissioned.
     pub has_left: bool,
 }
 

@@ -1,5 +1,6 @@
-//! The coordinators of consumer groups. A group's name hashes to one of a few. Each is a state group, and the broker that
-//! leads it decides by the rules of [`groups`].
+//! The coordinators of consumer groups and transactions. A group's name hashes to one of a fixed number of
+//! coordinators. Each coordinator is a state group, and the broker that leads it decides requests by the rules in
+//! [`groups`].
 
 mod api;
 mod coordinator;
@@ -86,22 +87,21 @@ impl CoordinatorShards {
 }
 
 impl CoordinatorShard {
-    /// Its replicated state, once that is open.
+    /// The coordinator's state group, once it is open.
     pub(crate) fn group(&self) -> Option<&StateGroup<CoordinatorMachine>> {
         self.slot.get()
     }
 
-    /// Why opening failed.
+    /// Why the state group could not be opened.
     pub(crate) fn problem(&self) -> Option<String> {
         self.slot.problem()
     }
 
-    /// Its name on the disk and in the log.
+    /// The coordinator's name in the data directory and in log messages.
     pub(crate) fn name(&self) -> &'static str {
         self.id.name
     }
 
-    /// Its Raft group id.
     pub(crate) fn group_id(&self) -> GroupId {
         GroupId::State(self.id.number)
     }
@@ -121,7 +121,7 @@ pub(crate) fn register(starting: &mut StartingBroker) {
     }
 }
 
-/// Opens a coordinator's state and coordinates whenever this broker leads it, until it stops.
+/// Opens a coordinator's state group, and acts as the coordinator whenever this broker leads it, until shutdown.
 async fn run(broker: Arc<Broker>, number: usize) {
     let Some(coordinator) = broker.coordinators.0.get(number) else {
         return;

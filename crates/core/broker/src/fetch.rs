@@ -28,14 +28,14 @@ use crate::{At, FetchError};
 /// What to read, and how long to wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchParams {
-    /// Served in this order until `bytes_max` is reached.
+    /// The partitions to read, in this order, until `bytes_max` is reached.
     pub partitions: Vec<PartitionFetch>,
-    /// How long to wait for `bytes_min`; cut to the broker's own limit.
+    /// How long to wait for `bytes_min`. Capped at the broker's `fetch_wait_max`.
     pub wait_max: Duration,
     /// Answer as soon as there are this many bytes; 0 counts as 1.
     pub bytes_min: u64,
-    /// The most bytes of all partitions; `None`, or more than the broker's limit: that limit. The first batch
-    /// comes whole, however large.
+    /// The byte limit over all partitions. `None`, or a value above the broker's `fetch_bytes_max`, means that setting.
+    /// The first batch is returned whole, however large it is.
     pub bytes_max: Option<u64>,
 }
 
@@ -44,19 +44,19 @@ pub struct FetchParams {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionFetch {
     pub topic: TopicName,
-    /// Only this incarnation of it, where one is named.
+    /// If set, the topic must have this id, so that a recreated topic of the same name is not read.
     pub id: Option<TopicId>,
     pub partition: PartitionIndex,
     /// The first offset wanted.
     pub offset: Offset,
-    /// The most bytes of this partition; `None`: as many as the request allows.
+    /// The byte limit for this partition; with `None`, only the request's limit applies.
     pub bytes_max: Option<u64>,
 }
 
 /// The result of a fetch. Keep it until the bytes are sent: it counts against the fetch memory budget.
 #[derive(Debug)]
 pub struct FetchOutput {
-    /// One for each partition asked for, in the same order.
+    /// One result per requested partition, in request order.
     pub partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
     /// Gives the bytes back to the broker's budget when it is dropped.
     pub permit: FetchPermit,
@@ -69,7 +69,7 @@ pub struct FetchPermit {
 }
 
 impl FetchPermit {
-    /// Whether it holds any bytes.
+    /// Whether the permit holds any of the budget.
     pub const fn holds_memory(&self) -> bool {
         self.share.is_some()
     }
@@ -78,12 +78,12 @@ impl FetchPermit {
 /// What was read of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchedPartition {
-    /// Runs of whole, adjoining v2 batches as stored: slices of the segment's map. The first batch may begin
-    /// before the offset asked for.
+    /// Runs of whole, contiguous v2 batches as stored, each a slice of the segment's memory mapping. The first batch
+    /// may begin before the requested offset.
     pub batches: Vec<Bytes>,
-    /// Each run's file range, for zero-copy sends; `None` if it is only in memory.
+    /// The file range of each run in `batches`, for zero-copy sends; `None` for a run that is only in memory.
     pub files: Vec<Option<FilePart>>,
-    /// The bytes of all runs.
+    /// The total size of `batches`.
     pub bytes: u64,
     /// The offset for the next fetch.
     pub next_offset: Offset,
@@ -91,11 +91,11 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     /// Where reads of committed records end (exclusive).
     pub last_stable: Offset,
-    /// What a client that gets markers and reads committed records must skip.
+    /// The aborted transactions among the batches. A read-committed client that receives markers must skip them.
     pub aborted: Vec<AbortedRange>,
-    /// The first offset there is.
+    /// The first offset that is not deleted.
     pub log_start: Offset,
-    /// The follower that the client should read from instead; there are no records then.
+    /// A follower that the client should read from instead (KIP-392). If set, `batches` is empty.
     pub nearer: Option<BrokerId>,
 }
 

@@ -16,7 +16,8 @@ pub(crate) use space::{ClusterSpace, PLENTY_BYTES};
 /// How often leaderships are published.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// A leader that was just elected has not heard its followers yet. Reporting that would make their brokers unready.
+/// How long to wait before publishing that some followers are out of sync. A newly elected leader has not heard from
+/// its followers yet, and reporting that would make their brokers unready.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_millis(100);
 
 /// Gossip about deleted topics is dropped every this many intervals.
@@ -61,7 +62,7 @@ fn sweep(broker: &Broker) {
     }
 }
 
-/// Also returns whether all voters of the partitions are in sync.
+/// The groups that this broker leads, and whether all voters of the partitions among them are in sync.
 fn leaderships(broker: &Broker) -> (Vec<(GroupId, LeaderView)>, bool) {
     let here = broker.replica();
     let (mut leads, mut are_in_sync) = (Vec::new(), true);

@@ -67,8 +67,8 @@ impl Broker {
         Some((self.broker_of(leader?)?, term))
     }
 
-    /// The end offset of an epoch, or of the last earlier one with entries. `None` if the epoch is newer than the
-    /// leader knows. A quorum confirms the leadership.
+    /// The end offset of an epoch, or of the last earlier epoch that has entries. `None` if the epoch is newer than any
+    /// that the leader knows. A quorum confirms the leadership first.
     #[boxed]
     pub async fn epoch_end(
         &self,
@@ -80,8 +80,8 @@ impl Broker {
         let located = self.locate(topic, partition).await;
         let local = located.map_err(|error| at(error.into()))?.partition;
         let end = local.latest().await.map_err(|error| at(error.into()))?;
-        // No record has term 0, but it is Kafka's first epoch, and Go clients commit it for "unknown". With its true end
-        // they would detect a truncation and rewind to the log start.
+        // No record has term 0, but it is Kafka's first epoch, and Go clients commit it to mean "unknown". If they got
+        // its true end, they would detect a truncation and rewind to the log start.
         if epoch == Term::ZERO {
             return Ok(Some(TermEnd { term: epoch, end }));
         }

@@ -42,7 +42,7 @@ struct LeadershipTransfer {
     to: ReplicaId,
 }
 
-/// Since when each partition's preferred replica could lead.
+/// For each partition, since when its preferred replica has been eligible to lead.
 type EligibleSince = HashMap<LedPartitionKey, Instant>;
 
 /// Runs until shutdown.
@@ -138,7 +138,7 @@ impl Broker {
         }
     }
 
-    /// The partitions whose preferred replica has been able to lead long enough.
+    /// The transfers to preferred replicas that have been eligible for at least `after`. Updates `since`.
     fn due_preferred_transfers(
         &self,
         since: &mut EligibleSince,

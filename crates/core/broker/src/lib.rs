@@ -1,7 +1,7 @@
-//! The use cases of a broker: produce, fetch, list offsets, topics, retention, the cluster.
+//! The operations of a broker: produce, fetch, offset lookups, topics, retention and cluster administration.
 //!
-//! Everything here is free of protocol: it knows no protobuf, no socket, no gRPC and no Kafka code. What it
-//! holds is in [`replication`]: one Raft group for each local partition, one for the cluster's metadata.
+//! This crate knows no client protocol: no protobuf, sockets, gRPC or Kafka error codes. Its data lives in
+//! [`replication`], in one Raft group for each local partition and one for the cluster's metadata.
 //!
 //! ```text
 //! Broker ── use cases (one file each)

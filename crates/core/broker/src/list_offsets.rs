@@ -15,7 +15,7 @@ pub(crate) use known_gaps::KnownGaps;
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
 
-/// Which offset of which partition.
+/// A request for one offset of a partition.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetQuery {
@@ -34,9 +34,9 @@ pub enum OffsetAt {
     Latest,
     /// The first record with this timestamp or a later one.
     Timestamp(Timestamp),
-    /// The first of the records with the largest timestamp.
+    /// The first record that has the largest timestamp.
     LargestTimestamp,
-    /// The first record with this offset or a later one, and the first timestamp of its batch.
+    /// The first record with this offset or a later one. The result has the base timestamp of that record's batch.
     RecordFrom(Offset),
 }
 
@@ -45,14 +45,14 @@ pub enum OffsetAt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FoundOffset {
     pub offset: Offset,
-    /// The record's timestamp; only where a timestamp was asked for.
+    /// The record's timestamp, or its batch's for `OffsetAt::RecordFrom`. `None` for the earliest and latest offsets.
     pub timestamp: Option<Timestamp>,
     /// The leader epoch of that record, or of the next one; `None` if no longer known.
     pub leader_epoch: Option<Term>,
 }
 
 impl Broker {
-    /// Finds offsets: one answer for each query, in the same order. `Ok(None)` where no record is that late.
+    /// Finds offsets, with one result per query in request order. A result is `Ok(None)` if no record matches.
     #[boxed]
     pub async fn list_offsets(
         &self,

@@ -10,7 +10,7 @@ use model::BrokerId;
 
 use crate::Broker;
 
-/// The config that holds them: `NAME=HOST:PORT`, with commas in between.
+/// The broker config that holds the addresses, as a comma-separated list of `NAME=HOST:PORT`.
 const CONFIG: &str = "kafka.listeners";
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -28,7 +28,7 @@ pub(crate) fn published(state: &ClusterState, broker: BrokerId) -> BTreeMap<&str
         .collect()
 }
 
-/// Publishes this broker's listeners, where they differ from those of its last start.
+/// Publishes this broker's listeners, unless the metadata already has the same ones.
 pub(crate) async fn run(broker: Arc<Broker>) {
     broker.until_shutdown(publish(&broker)).await;
 }

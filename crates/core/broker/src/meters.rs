@@ -1,9 +1,9 @@
-//! The counters and histograms of the hot paths, looked up once.
+//! The counters and histograms of the hot paths. Each is looked up once, and not on every use.
 
 use metrics::{Counter, Histogram, counter, histogram};
 use model::access::QuotaKey;
 
-/// Counts what goes in and out.
+/// The metrics of produces, fetches and background work.
 pub(crate) struct BrokerMeters {
     pub(crate) produced_bytes: Counter,
     pub(crate) produced_records: Counter,
@@ -16,7 +16,7 @@ pub(crate) struct BrokerMeters {
     pub(crate) damage_found: Counter,
     pub(crate) log_start_moves: Counter,
     pub(crate) leader_changes: Counter,
-    /// Replicas that have started with what was left after a power cut, since their loss was accepted.
+    /// Replicas that have started with the records left after a power cut, because an operator accepted the loss.
     pub(crate) accepted_losses: Counter,
     /// From the submission of a batch to its result.
     pub(crate) produce_seconds: Histogram,
@@ -28,7 +28,7 @@ pub(crate) struct BrokerMeters {
 }
 
 impl BrokerMeters {
-    /// The counters of the recorder that is installed now.
+    /// Registers the metrics with the currently installed recorder.
     pub(crate) fn new() -> Self {
         Self {
             produced_bytes: counter!("strandline_produced_bytes_total"),
@@ -63,7 +63,7 @@ pub(crate) struct SecurityMeters {
 }
 
 impl SecurityMeters {
-    /// The counters of the recorder that is installed now.
+    /// Registers the metrics with the currently installed recorder.
     pub(crate) fn new() -> Self {
         let throttled =
             |key: QuotaKey| counter!("strandline_throttled_total", "quota" => key.as_str());

@@ -1,5 +1,5 @@
-//! Changes Raft memberships to match the metadata: each leader for its own groups, one committed step at a time. It
-//! keeps no state, so a new leader resumes by comparing the two.
+//! Changes Raft memberships to match the metadata. Each leader changes its own groups, one committed step at a time. No
+//! progress is stored: a new leader resumes by comparing the membership with the metadata.
 
 mod decommission;
 pub(crate) mod growth;
@@ -23,13 +23,13 @@ use crate::{Broker, gossip};
 /// The pause between passes while a move is in progress.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The pause between passes otherwise.
+/// The pause between passes while nothing moves.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long one group's step may delay the others. It continues in the background.
+/// How long a pass waits for one group's step, which delays the other groups. The step continues in the background.
 const STEP_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The most steps of one group in one round.
+/// The most steps of one group in one pass.
 const STEPS_MAX: usize = 8;
 
 /// How many partitions' members are changed at a time.
@@ -38,7 +38,7 @@ const MOVES_AT_A_TIME: usize = 64;
 /// The most completed moves per metadata command.
 const COMPLETED_AT_A_TIME: usize = 1_000;
 
-/// A partition led here whose members are not yet as wanted.
+/// A partition that this broker leads and whose move is not complete.
 struct MovingPartition {
     topic: Arc<Topic>,
     index: PartitionIndex,
@@ -88,8 +88,8 @@ async fn reconfigure_state_groups(broker: &Broker) -> bool {
     is_busy
 }
 
-/// Whether a group that is founded at its first use is being opened or elects a leader. That use, on a broker that is no
-/// founder, waits until the leader has added it.
+/// Whether a state group that is founded on first use is being opened or is electing a leader. Passes must then be
+/// frequent: on a broker that is not a founder, that first use waits until the leader has added the broker.
 fn may_soon_lead(broker: &Broker, slot: &dyn AnyStateGroup) -> bool {
     let StateGroupFounding::OnFirstUse(is_used) = slot.founding() else {
         return false;
@@ -109,8 +109,8 @@ async fn reconfigure(broker: &Broker, group: &GroupHandle, name: &'static str) -
     let now = group.members();
     let away = broker.unreachable();
     let wanted = broker.state(|state| {
-        // An unreachable voter stays a voter. An unreachable new one is skipped: the change would wait for it while its
-        // predecessor kept voting.
+        // An unreachable voter stays a voter. An unreachable broker does not become one: the change would wait for it
+        // while the voter that it replaces kept voting.
         let away = away.iter().filter_map(|away| state.broker(*away));
         let barred = away.map(|away| away.replica);
         state.metadata_members(&barred.filter(|one| !now.voters.contains(one)).collect())
@@ -119,7 +119,7 @@ async fn reconfigure(broker: &Broker, group: &GroupHandle, name: &'static str) -
         voters: wanted.voters,
         learners: wanted.learners,
     };
-    // A change that only adds voters looks complete while it is still joint.
+    // A change that only adds voters looks complete while the group is still in joint consensus.
     if wanted.voters.is_empty() || (now == wanted && group.half_voters().is_empty()) {
         return false;
     }
@@ -169,7 +169,7 @@ async fn step_all(broker: &Broker) -> bool {
     true
 }
 
-/// The partitions that move and are led here, and whether there are others.
+/// The moving partitions that this broker leads, and whether it has replicas of other moving partitions.
 fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
     let mut moving = Vec::new();
     let mut are_there_more = false;

@@ -32,9 +32,9 @@ pub(crate) type TopicMap = HashMap<TopicName, Arc<OpenTopic>>;
 /// A topic and its partition slots.
 #[derive(Debug)]
 pub(crate) struct OpenTopic {
-    /// The topic as the cluster's state has it.
+    /// The topic's record in the metadata.
     pub(crate) topic: Arc<Topic>,
-    /// One for each partition, in order.
+    /// One slot per partition, in partition order.
     pub(crate) slots: Vec<Arc<PartitionSlot>>,
 }
 
@@ -56,7 +56,7 @@ impl OpenTopic {
 #[derive(Debug, Default)]
 pub(crate) struct PartitionTable {
     topics: RwLock<Arc<TopicMap>>,
-    /// Whether the table has reflected this start's registration.
+    /// Whether a table has been published since this broker registered.
     is_complete: AtomicBool,
     /// The count of applied commands that the table fully reflects.
     reconciled: watch::Sender<u64>,
@@ -70,7 +70,7 @@ pub(crate) struct PartitionTable {
 }
 
 impl PartitionTable {
-    /// The table as it is now.
+    /// A snapshot of the table.
     pub(crate) fn topics(&self) -> Arc<TopicMap> {
         self.topics.read().clone()
     }
@@ -80,7 +80,7 @@ impl PartitionTable {
         self.is_complete.load(Ordering::Acquire)
     }
 
-    /// Changes with every table.
+    /// A watch that changes whenever a new table is published.
     pub(crate) fn version(&self) -> watch::Receiver<u64> {
         self.version.subscribe()
     }
@@ -105,7 +105,7 @@ impl PartitionTable {
         slots.is_some_and(|(now, then)| Arc::ptr_eq(now, then))
     }
 
-    /// The entries of these names; `None`: all.
+    /// The entries of the topics in `names`, or all entries for `None`.
     fn entries(&self, names: Option<&BTreeSet<TopicName>>) -> Arc<TopicMap> {
         let topics = self.topics();
         let Some(names) = names else { return topics };
@@ -113,7 +113,7 @@ impl PartitionTable {
         Arc::new(names.iter().filter_map(entry).collect())
     }
 
-    /// Replaces the entries of these names, or all, with `topics`.
+    /// Replaces the entries of the topics in `names` with `topics`. With `None`, replaces the whole table.
     fn publish(&self, names: Option<&BTreeSet<TopicName>>, topics: TopicMap, is_complete: bool) {
         match names {
             None => *self.topics.write() = Arc::new(topics),

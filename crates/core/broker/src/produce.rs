@@ -24,17 +24,18 @@ use crate::{At, ProduceBatchError};
 pub struct Destination<'a> {
     /// The topic.
     pub topic: &'a TopicName,
-    /// Only this incarnation of it, where one is named: none is created for it.
+    /// If set, the topic must have this id, and a missing topic is not created automatically.
     pub id: Option<TopicId>,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Only if its first record gets this offset.
+    /// If set, the batch is appended only if its first record gets this offset.
     pub offset: Option<Offset>,
-    /// Needed by a transactional batch.
+    /// The coordinator's verdict, which a transactional batch must have.
     pub transaction: Option<&'a TransactionTicket>,
 }
 
-/// The coordinator's verdict on a transactional batch. Its terms have no number if the transaction is open already.
+/// The coordinator's verdict on a transactional batch. The terms have no transaction number if the transaction is
+/// already open in the partition.
 pub type TransactionTicket = Result<TransactionTerms, TransactionError>;
 
 /// The result of one batch.
@@ -49,14 +50,14 @@ pub struct ProduceResult<L = u64> {
 /// A batch that is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommittedBatch {
-    /// The offset of its first record.
+    /// The offset of the batch's first record.
     pub base_offset: Offset,
-    /// How many records it has.
+    /// The number of records in the batch.
     pub records: u32,
-    /// What the acknowledgement promises.
+    /// The durability that the acknowledgement promises.
     pub durability: Durability,
-    /// Whether an earlier attempt had written it; `base_offset` is where.
+    /// Whether an earlier attempt had already written the batch. If so, `base_offset` is from that attempt.
     pub duplicate: bool,
-    /// When it was written, where that is its timestamp: `message.timestamp.type` of the topic.
+    /// The timestamp that the broker gave the batch, if the topic's `message.timestamp.type` is log-append time.
     pub append_time: Option<Timestamp>,
 }

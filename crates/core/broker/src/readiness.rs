@@ -15,8 +15,8 @@ use crate::partitions::{LocalPartition, LocalReplicaState};
 use crate::services::{AnyStateGroup, StateGroupFounding};
 use crate::{At, Broker, NotJoined, PartitionError};
 
-/// How long after its start a broker stays unready for partitions that need an unreachable broker: they may have been
-/// served until just now.
+/// How long after its start a broker stays unready because of partitions that need an unreachable broker. Such
+/// partitions may have been available until just before the start.
 const OTHERS_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Whether every local partition is recovered, has a reachable leader, is in sync, and exposes everything that was
@@ -25,9 +25,9 @@ const OTHERS_WAIT_MAX: Duration = Duration::from_secs(30);
 pub struct Readiness {
     /// How many partitions are local.
     pub partitions: usize,
-    /// Why the cluster's metadata does not serve, where it does not.
+    /// Why the metadata or another state group keeps the broker unready, if it does.
     pub metadata: Option<String>,
-    /// Those that are not ready, by topic name and partition.
+    /// The partitions that are not ready, sorted by topic name and partition.
     pub not_ready: Vec<NotReady>,
 }
 
@@ -51,11 +51,11 @@ pub struct NotReady {
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotReadyReason {
-    /// It is being opened, could not be opened, or has stopped.
+    /// The local replica is being opened, could not be opened, or has stopped.
     Unusable(At<PartitionError>),
-    /// It has no leader, or an unreachable one although the group can spare a replica.
+    /// The partition has no leader, or its leader is unreachable although the group can spare a replica.
     NoLeader,
-    /// Its leader has not yet committed an entry of its own term.
+    /// The leader has not yet committed an entry of its own term.
     LeaderNotYetServing,
     /// This broker leads but reaches no quorum. Never reported for a group that cannot spare a replica.
     NoQuorum,
@@ -63,7 +63,7 @@ pub enum NotReadyReason {
     CatchingUp,
     /// This settled file is being replaced. The group runs meanwhile, and its leader counts the replica as in sync.
     Repairing(PathBuf),
-    /// Its high watermark lies below what was durable before the start.
+    /// The high watermark is still below the end of the records that were durable before the start.
     Behind {
         high_watermark: Offset,
         durable_end: Offset,
@@ -94,7 +94,7 @@ impl fmt::Display for NotReadyReason {
     }
 }
 
-/// What is known of an open partition.
+/// The facts that decide whether an open partition is ready.
 #[derive(Clone, Copy, Debug)]
 struct ReadinessInputs {
     /// Whether this broker cannot restore the partition: it is lost, or it cannot spare a replica and one stays
@@ -104,13 +104,14 @@ struct ReadinessInputs {
     /// Whether this replica leads.
     leads: bool,
     serves: bool,
-    /// Whether a quorum follows this replica, where it leads and the group can do without one of its replicas.
+    /// Whether a quorum follows this replica. Matters only if it leads, and is always true if the group cannot spare a
+    /// replica.
     has_quorum: bool,
     /// Whether the leader counts this replica as keeping up.
     keeps_up: bool,
-    /// Whether this replica is added or removed by a move that began after the broker was ready. Its lag reduces no
-    /// availability and must not block evictions or updates. (A lost disk's replacement exists before the broker is
-    /// ready.)
+    /// Whether this replica is added or removed by a move that began after the broker was ready. Its lag does not
+    /// reduce availability, and must not block evictions or rolling updates. This excludes the replacement of a lost
+    /// disk, whose move begins before the broker is ready.
     is_being_moved: bool,
     high_watermark: Offset,
     durable_at_start: Offset,
@@ -190,7 +191,8 @@ impl Broker {
     fn state_group_problem(&self, group: &GroupHandle, what: &str) -> Option<String> {
         let status = group.status();
         let mut voters = group.members().voters;
-        // With two brokers the survivor serves what it can, as with partitions.
+        // With only two voters, an unreachable leader does not make this broker unready. As with partitions, the
+        // surviving broker serves what it can.
         let can_spare_one = voters.len() > 2;
         let is_there = |leader: &ReplicaId| !can_spare_one || self.is_replica_reachable(*leader);
         let leader = status.leader.filter(is_there);
@@ -205,8 +207,8 @@ impl Broker {
         }
     }
 
-    /// Whether this broker votes in the state group if it should, and voters on replaced disks are removed. Replacing
-    /// another disk before that could lose the quorum.
+    /// Whether this broker votes in the state group if it should, and the voters on replaced disks have been removed.
+    /// Replacing another disk before then could cost the group its quorum.
     fn votes_as_required(&self, voters: &BTreeSet<ReplicaId>) -> bool {
         let here = self.replica();
         let wanted = self.state(|state| state.metadata_members(&BTreeSet::new()).voters);
@@ -230,8 +232,9 @@ impl Broker {
         }
     }
 
-    /// Whether an operator's move added this replica and it does not vote yet, so it cannot affect availability. (A
-    /// lost disk's replacement does: its predecessor voted.)
+    /// Whether an operator's move added this replica and it does not vote yet, so that it cannot affect availability.
+    /// False for the replacement of a lost disk, which does affect availability because the replica that it replaces
+    /// was a voter.
     fn is_incoming_learner(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
         let here = self.replica();
         let is_known = |replica: &ReplicaId| self.broker_of(*replica).is_some();
@@ -240,8 +243,8 @@ impl Broker {
             && partition.moved_from.iter().all(is_known)
     }
 
-    /// Whether a move has taken this replica's vote. It hears no leader once it has left the group, and stays until
-    /// the move ends.
+    /// Whether a move has removed this replica from the voters. Such a replica hears no leader once it has left the
+    /// group, but stays open until the move ends.
     fn has_left(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
         partition.removing.contains(&self.replica()) && !voters.contains(&self.replica())
     }
@@ -271,7 +274,8 @@ impl Broker {
         // brokers out of service, including partitions that still have a quorum.
         let can_spare_one = status.voters.len() > 2;
         let does_quorum_keep_up = status.in_sync.len() > status.voters.len() / 2;
-        // A leader's broker may be back while its replica does not lead, and no quorum is left to elect another.
+        // A reachable broker is not enough: the old leader's broker may be back without its replica leading, while no
+        // quorum is left to elect another leader.
         let is_heard = |leader| leader == self.replica() || partition.group.hears_leader();
         let is_there = |leader: &ReplicaId| {
             !can_spare_one || (self.is_replica_reachable(*leader) && is_heard(*leader))
@@ -309,7 +313,7 @@ impl Broker {
     }
 }
 
-/// Why a partition that is open and runs is not ready yet. Pure.
+/// Why an open, running partition is not ready yet; `None` if it is ready. Pure.
 fn judge(facts: ReadinessInputs) -> Option<NotReadyReason> {
     if facts.is_unrecoverable_here {
         None

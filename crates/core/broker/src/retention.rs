@@ -56,7 +56,7 @@ impl Broker {
         Ok(applied)
     }
 
-    /// Rolls and trims one partition, where that is due and this replica leads. Returns the log start.
+    /// Rolls the active segment and deletes old ones, if that is due and this replica leads. Returns the log start.
     async fn retain(
         &self,
         partition: &Arc<LocalPartition>,
@@ -90,7 +90,8 @@ impl Broker {
         Ok(log_start)
     }
 
-    /// Proposes the log start that is in force, where that makes replicas forget producers.
+    /// If some producers have expired, proposes the unchanged log start. That entry carries the cutoff time at which
+    /// the replicas forget idle producers.
     async fn forget_idle_producers(
         &self,
         partition: &LocalPartition,

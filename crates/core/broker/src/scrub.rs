@@ -1,5 +1,5 @@
-//! The scrub: periodically verifies every sealed segment and settled file at a limited rate. Damage is logged and repaired from other
-//! replicas; without any, reads of the damaged range fail from then on.
+//! The scrub, which periodically verifies every sealed segment and settled file at a limited rate. Damage is logged and
+//! repaired from other replicas. If there are none, reads of the damaged range fail from then on.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use tokio::time::Instant;
 use crate::Broker;
 use crate::partitions::{LocalPartition, Located, OpenTopic};
 
-/// How long after a start the first round begins.
+/// How long after a start the first scrub begins.
 const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
 
-/// How long a round waits for a replica that is being repaired.
+/// How long a scrub waits for a replica that is being repaired.
 const REPAIR_WAIT_MAX: Duration = Duration::from_secs(10 * 60);
 const REPAIR_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -31,10 +31,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 impl Broker {
-    /// Scrubs all partitions once, now, at the rate that is set.
+    /// Scrubs all partitions once, starting now, at `scrub_bytes_per_second`.
     #[boxed]
     pub async fn scrub_now(&self) {
-        // A round may take hours, so each partition is looked up when its turn comes.
+        // A scrub may take hours, so each partition is looked up when its turn comes.
         let open = self.partitions.open().into_iter();
         let names: Vec<_> = open
             .map(|(_, it)| (it.topic.clone(), it.partition))
@@ -47,7 +47,7 @@ impl Broker {
     }
 }
 
-/// Scrubs one partition, file after file. The log marks what is damaged, for `heal`.
+/// Scrubs one partition, file by file. The log records the damaged files, and `heal` repairs them.
 async fn scrub(broker: &Broker, found: Located) -> Option<()> {
     let (topic, number) = (found.topic.topic.name(), found.partition.partition);
     let replica = || current_replica(broker, &found.topic, number);
@@ -61,7 +61,8 @@ async fn scrub(broker: &Broker, found: Located) -> Option<()> {
             let opened = replica().await?;
             let (log, base) = (opened.group.log().clone(), segment.base_index);
             let checked = blocking(move || log.verify(base..base.next())).await.ok()?;
-            // A repair that has begun meanwhile may not know of this segment.
+            // If the replica was reopened meanwhile, its repair may not know of this segment's damage, so check the
+            // segment again.
             if (found.topic.slot(number)?.open()).is_some_and(|now| Arc::ptr_eq(&now, &opened)) {
                 break checked;
             }
@@ -89,8 +90,8 @@ async fn scrub(broker: &Broker, found: Located) -> Option<()> {
     Some(())
 }
 
-/// The replica as it is open now; a repair reopens it. `None` once the broker stops or the replica has left it, since its
-/// missing files would pass for damage, and if it stays closed.
+/// The currently open replica, waiting for a repair to reopen it if needed. `None` if the broker stops, if the replica
+/// stays closed, or if it was removed from this broker, since its missing files would look like damage.
 async fn current_replica(
     broker: &Broker,
     topic: &OpenTopic,
@@ -109,7 +110,7 @@ async fn current_replica(
     None
 }
 
-/// How long `bytes` take at this rate.
+/// How long reading `bytes` should take at this rate.
 fn time_for(bytes: u64, bytes_per_second: u64) -> Duration {
     Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64)
 }

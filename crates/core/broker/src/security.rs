@@ -71,7 +71,8 @@ pub use session_token::{PasswordLogin, TokenLogin};
 pub struct SecuritySettings {
     /// Whether the broker has the cluster key. If so, it keeps a report even before the first user or rule exists.
     pub has_cluster_key: bool,
-    /// Whether the cluster counts as closed until this start is registered. It also makes a new cluster form closed.
+    /// Whether the cluster counts as closed until this broker has registered its start. Also makes a new cluster form
+    /// closed.
     pub assume_closed: bool,
     /// The longest that a SASL session lasts before the client must log in again (KIP-368).
     pub session_lifetime_max: Option<Duration>,

@@ -1,4 +1,4 @@
-//! The seam between a broker and the services beside it, such as the queues.
+//! The interface between a broker and the services built on it, such as the queues.
 //!
 //! A service is a crate that depends on this one. It owns an `Arc<Broker>`, and registers with the [`StartingBroker`]
 //! what the broker runs or watches for it. The broker holds no strong reference to a service, except in its tasks.
@@ -55,13 +55,14 @@ pub(crate) struct RegisteredServices {
 }
 
 impl StartingBroker {
-    /// The broker, for a service to keep. It serves nothing until it has started.
+    /// The broker, which a service may keep. It serves no requests until it has started.
     pub fn broker(&self) -> &Arc<Broker> {
         &self.broker
     }
 
-    /// Adds a state group and the task that opens it. The broker keeps its members as those of the metadata, gossips
-    /// its leader, transfers its leadership before a shutdown, and is ready only while the group serves.
+    /// Adds a state group and the task that opens it. The broker keeps the group's members equal to the metadata
+    /// group's, gossips its leader, transfers its leadership before a shutdown, and is ready only while the group
+    /// serves.
     pub fn add_state_group<M: StateMachine>(
         &mut self,
         slot: &Arc<StateGroupSlot<M>>,
@@ -81,7 +82,7 @@ impl StartingBroker {
         self.tasks.push(task);
     }
 
-    /// Routes to `service` the calls of peers whose head starts with one of these bytes.
+    /// Routes each peer call whose head starts with one of `first_bytes` to `service`.
     pub fn add_peer_calls(
         &mut self,
         first_bytes: RangeInclusive<u8>,

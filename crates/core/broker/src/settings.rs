@@ -9,41 +9,42 @@ use model::{BrokerId, ClusterId, DiskEpoch, DiskId};
 use crate::SecuritySettings;
 
 /// This broker's identity. The caller stores `disk`, `start_counter` and `epoch` durably in the data directory. It
-/// increments the counter before every start, and the epoch only once the previous one is registered.
+/// increments the counter before every start, but the epoch only once the cluster has registered the previous epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerIdentity {
-    /// The broker, as the operator numbers it.
+    /// The broker id that the operator assigned.
     pub broker: BrokerId,
-    /// The data directory: drawn at random when it is made.
+    /// The id of the data directory, chosen at random when the directory is created.
     pub disk: DiskId,
     /// How often a broker has started on that directory, this start included.
     pub start_counter: u64,
-    /// Which of the starts that the cluster registers this is.
+    /// Counts the starts that the cluster has registered, including this one. It reveals an older copy of the
+    /// directory.
     pub epoch: DiskEpoch,
     /// Where clients reach the gRPC API: `host:port`.
     pub grpc_address: String,
-    /// Where brokers reach it: `host:port`.
+    /// The address that other brokers connect to: `host:port`.
     pub peer_address: String,
-    /// Where Kafka clients reach it: `host:port`; `None` without a Kafka listener.
+    /// The address that Kafka clients connect to: `host:port`; `None` without a Kafka listener.
     pub kafka_address: Option<String>,
-    /// Its failure domain, where the operator names one.
+    /// The broker's failure domain, if the operator has set one.
     pub rack: Option<String>,
 }
 
 /// How a broker entered its cluster; the server determines it before opening any log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Formation {
-    /// It forms a cluster of its own, with an id drawn at random, where its directory has none.
+    /// The broker is standalone. If its directory has no cluster yet, it forms one with a random id.
     #[default]
     Alone,
-    /// Its directory is one of the first, which form the cluster together.
+    /// The broker's directory is one of the initial ones, which form the cluster together.
     Founded {
-        /// The id that all of them have promised.
+        /// The cluster id that all initial brokers have agreed on.
         cluster: ClusterId,
-        /// How many there are: brokers 0 to this number, exclusive.
+        /// The number of initial brokers. Their ids are 0 up to this number, exclusive.
         initial_brokers: u32,
     },
-    /// It joined later, or on a new disk: its groups wait for their leaders.
+    /// The broker joined later, or on a new disk. It founds no group, and waits for the groups' leaders to add it.
     Joined {
         /// The cluster.
         cluster: ClusterId,
@@ -55,26 +56,27 @@ pub enum Formation {
 pub struct BrokerSettings {
     /// The broker's identity.
     pub identity: BrokerIdentity,
-    /// How it entered its cluster. Default alone.
+    /// How the broker entered its cluster. Default: alone.
     pub formation: Formation,
-    /// Where Kafka clients reach its further listeners, by name: `host:port`. Default none.
+    /// The `host:port` of each additional Kafka listener, by the listener's name. Default: none.
     pub kafka_listeners: BTreeMap<String, String>,
-    /// No partition is created that would give it more replicas than this. Default: no limit.
+    /// The most replicas that this broker holds. A partition that would exceed it is not created. Default: no limit.
     pub replicas_max: u64,
     /// `auto.create.topics.enable`: whether the first produce creates a missing topic.
     pub auto_create_topics: bool,
-    /// `num.partitions`: how many partitions a topic has that does not say. Bounds:
+    /// `num.partitions`: the partition count of a topic that is created without one. Bounds:
     /// [`BrokerSettings::PARTITIONS`].
     pub default_partitions: u32,
-    /// How many bytes of batches all producers together may have in flight; more wait. Bounds:
+    /// How many bytes of batches all producers together may have in flight; further batches wait. Bounds:
     /// [`BrokerSettings::PRODUCE_BYTES`].
     pub produce_bytes_in_flight_max: u64,
-    /// How many batches of one session may wait for their result to be taken; more wait. Default 10,000.
+    /// How many batches of one session may have a result that is pending or not yet taken; further batches wait.
+    /// Default 10,000.
     pub produce_session_batches_max: u32,
-    /// `fetch.max.bytes`: the most that one fetch answers, the first batch apart. Bounds:
+    /// `fetch.max.bytes`: the most bytes that one fetch returns, although its first batch may be larger. Bounds:
     /// [`BrokerSettings::FETCH_BYTES`].
     pub fetch_bytes_max: u64,
-    /// How many bytes all fetches together may be sending; more wait. Bounds:
+    /// How many bytes all fetches together may be sending; further fetches wait. Bounds:
     /// [`BrokerSettings::PRODUCE_BYTES`].
     pub fetch_bytes_in_flight_max: u64,
     /// The longest that a fetch may wait for records. Bounds: [`BrokerSettings::FETCH_WAIT`].
@@ -102,10 +104,11 @@ pub struct BrokerSettings {
     /// The memory for the members of groups, in equal shares for the coordinators; joins beyond it are refused. Bounds:
     /// [`BrokerSettings::MEMBERS_MEMORY`].
     pub members_memory_max: u64,
-    /// How long a broker's silent session with a queue's log, and its exclusive queues, outlive the contact with it. Default
-    /// 10 s. Only tests shorten it: with different values on two brokers, a message could have two holders.
+    /// How long a broker's session with a queue log, and its exclusive queues, survive after contact with that broker
+    /// is lost. Default 10 s. Only tests shorten it: with different values on two brokers, a message could have two
+    /// holders.
     pub queue_session_timeout: Duration,
-    /// The memory of waiting messages at which publishers are stopped, in bytes. Bounds:
+    /// How many bytes of memory the waiting messages of queues may take before publishers are blocked. Bounds:
     /// [`BrokerSettings::QUEUE_MEMORY`].
     pub queue_memory_max: u64,
     /// The cluster key and the lifetime of sessions. Default: no key, no limit.
@@ -159,7 +162,7 @@ impl BrokerSettings {
         Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 60 * 60);
     /// Bounds of `offsets_memory_max`.
     pub const OFFSETS_MEMORY: RangeInclusive<u64> = 1 << 20..=64 << 30;
-    /// Bounds of `members_memory_max`. A coordinator's third must fit into a checkpoint.
+    /// Bounds of `members_memory_max`. Each coordinator's share, a third, must fit into a checkpoint.
     pub const MEMBERS_MEMORY: RangeInclusive<u64> = 1 << 20..=2 << 30;
     /// Bounds of `offsets_retention`.
     pub const OFFSETS_RETENTION: RangeInclusive<Duration> =

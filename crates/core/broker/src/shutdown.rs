@@ -13,8 +13,8 @@ use crate::Broker;
 const LEAVE_RETRY: Duration = Duration::from_millis(50);
 
 impl Broker {
-    /// Transfers all the leaderships it can, in at most half the time until `deadline`, and accepts none back. Produce
-    /// requests are still served. Call it before a shutdown; further calls do nothing.
+    /// Transfers as many leaderships as possible, in at most half the time until `deadline`, and accepts none back.
+    /// Produce requests are still served. Call it before a shutdown; further calls do nothing.
     #[boxed]
     pub async fn leave(&self, deadline: Instant) {
         if self.leaving.swap(true, Ordering::AcqRel) {
@@ -51,8 +51,8 @@ impl Broker {
         }
     }
 
-    /// Leaves, refuses new work, waits until `deadline` at most for what is in flight and for the loops in the
-    /// background, then stops the groups. Long polls answer at once.
+    /// Transfers the leaderships, refuses new work, waits until `deadline` at most for batches in flight and background
+    /// tasks, and then stops the groups. Long polls return at once.
     #[boxed]
     pub async fn shutdown(&self, deadline: Instant) {
         self.leave(deadline).await;

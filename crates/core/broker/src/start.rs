@@ -41,15 +41,16 @@ use crate::{gossip, leadership, listeners, movement, retention, scrub, throttles
 /// How long a start waits to join before it continues in the background.
 const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Each may decompress a batch to 64 MiB.
+/// The most batches that are decompressed at a time under each of `Broker::surveys`. Each batch may take 64 MiB.
 const SURVEYS_MAX: usize = 2;
 
-/// So may each search for an offset.
+/// The most offset searches that run at a time. Each may decompress a batch to 64 MiB.
 const SEARCHES_MAX: usize = 4;
 
 impl StartingBroker {
-    /// Opens the metadata in a data directory, or forms a cluster where there is none. The broker reaches its peers
-    /// through `replication` and hears of them from `gossip`; a standalone one takes [`NoGossip`](crate::NoGossip).
+    /// Opens the metadata in a data directory, or forms a cluster if there is none. The broker reaches its peers
+    /// through `replication` and learns their state from `gossip`. A standalone broker uses
+    /// [`NoGossip`](crate::NoGossip).
     #[boxed]
     pub async fn open(
         replication: Arc<Replication>,
@@ -186,7 +187,7 @@ impl Broker {
         }
     }
 
-    /// Why nothing is applied to the state any more, if so.
+    /// Why the local metadata replica has stopped, if it has.
     fn metadata_stopped(&self) -> Option<String> {
         let stopped = self.metadata.status().stopped;
         stopped.map(|reason| reason.to_string())

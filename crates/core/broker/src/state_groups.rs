@@ -1,4 +1,5 @@
-//! Lists the state groups that are open here, for what treats them all alike: members, leadership, gossip.
+//! Lists the state groups that are open here, for the tasks that treat them all alike: membership changes, leadership
+//! transfers and gossip.
 
 use std::iter::once;
 
@@ -11,13 +12,13 @@ use crate::services::AnyStateGroup;
 /// The local replica of a state group.
 pub(crate) struct OpenStateGroup<'a> {
     pub(crate) id: GroupId,
-    /// Its name on the disk and in the log.
+    /// The group's name in the data directory and in log messages.
     pub(crate) name: &'static str,
     pub(crate) group: &'a GroupHandle,
 }
 
 impl Broker {
-    /// The metadata and the services' groups, as far as they are open.
+    /// The metadata group, and those of the services' groups that are open.
     pub(crate) fn state_groups(&self) -> Vec<OpenStateGroup<'_>> {
         let metadata = OpenStateGroup {
             id: GroupId::METADATA,

@@ -78,31 +78,31 @@ impl AddAssign for TrafficCounts {
 pub struct PartitionTotals {
     /// The bytes of acknowledged batches since this replica was opened.
     pub produced_bytes: u64,
-    /// Their records.
+    /// The records in the acknowledged batches.
     pub produced_records: u64,
     /// The bytes of fetched batches.
     pub fetched_bytes: u64,
-    /// Their records, estimated from offsets.
+    /// The records in the fetched batches, estimated from offsets.
     pub fetched_records: u64,
     /// The bytes of the logs.
     pub log_bytes: u64,
-    /// The offsets between their starts and their high watermarks.
+    /// The number of offsets between each log's start and its high watermark.
     pub log_records: u64,
     /// Partitions with a replica here that is open.
     pub replicas: u64,
-    /// Those that are led from here.
+    /// Partitions that this broker leads.
     pub leaders: u64,
-    /// Those that hibernate: nothing was proposed to them for a while.
+    /// Partitions that hibernate because nothing was proposed to them for a while.
     pub hibernating: u64,
-    /// Those led from here of which a replica is not in sync.
+    /// Partitions that this broker leads and that have too few replicas in sync.
     pub under_replicated: u64,
-    /// Those for which the local replica knows no leader that is reachable and heard from.
+    /// Partitions whose local replica knows no leader that is reachable and heard from.
     pub leaderless: u64,
-    /// Those whose replica here has stopped for good: a failed sync, or damage.
+    /// Partitions whose local replica has stopped permanently, after a failed sync or damage.
     pub stopped: u64,
 }
 
-/// One partition's replica here.
+/// The statistics of a partition's local replica.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionStats {
@@ -114,7 +114,7 @@ pub struct PartitionStats {
     pub high_watermark: Offset,
     /// The offset below which no transaction is open.
     pub last_stable: Offset,
-    /// `None` unless it is or was compacted.
+    /// The progress of compaction; `None` unless the partition is or was compacted.
     pub cleaning: Option<CleaningStats>,
     /// The end of the local log (exclusive).
     pub log_end: Offset,
@@ -134,18 +134,18 @@ pub struct BrokerStats {
     /// How many topics the broker knows.
     pub topics: u64,
     /// Partitions in the cluster without a leader that is reachable and heard from. Unlike in
-    /// [`Broker::describe_cluster`], one that is led here without a quorum is only under-replicated.
+    /// [`Broker::describe_cluster`], a partition that is led here without a quorum counts only as under-replicated.
     pub leaderless: u64,
     /// Partitions with a replica here that could not be opened.
     pub failed: u64,
-    /// Those of them that may have forgotten what they acknowledged before a power cut.
+    /// The failed partitions whose local replica may have lost acknowledged records in a power cut.
     pub in_doubt: u64,
     /// Partitions with a replica here that is open, by topic and number.
     pub partitions: Vec<PartitionStats>,
 }
 
 impl BrokerStats {
-    /// Everything added up.
+    /// The totals over all local partitions.
     pub fn sums(&self) -> PartitionTotals {
         let mut sums = PartitionTotals::default();
         for partition in &self.partitions {
@@ -154,7 +154,7 @@ impl BrokerStats {
         sums
     }
 
-    /// Added up topic by topic.
+    /// The totals of each topic.
     pub fn by_topic(&self) -> BTreeMap<&TopicName, PartitionTotals> {
         let mut topics = BTreeMap::<_, PartitionTotals>::new();
         for partition in &self.partitions {
@@ -194,7 +194,8 @@ impl AddAssign for PartitionTotals {
 }
 
 impl Broker {
-    /// Visits every local partition, a few microseconds each. Does not block on the disk.
+    /// Collects the statistics of every local partition, which takes a few microseconds each. Does not block on the
+    /// disk.
     pub fn stats(&self) -> BrokerStats {
         let topics = self.partitions.topics();
         let slots = topics.values().flat_map(|topic| &topic.slots);

@@ -1,7 +1,7 @@
 //! Kafka's replication throttles: dynamic per-broker or default configs in the metadata.
 //!
-//! The sender enforces them. It limits its total traffic to new replicas to its own leader rate and the lowest follower
-//! rate of the other brokers.
+//! The sending broker enforces the throttles. It limits its total traffic to new replicas to the lowest of its own
+//! leader rate and the other brokers' follower rates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,22 +13,22 @@ use model::BrokerId;
 
 use crate::{Broker, ChangeError};
 
-/// A bound on bytes per second.
+/// A kind of replication throttle. Each is a limit in bytes per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Throttle {
-    /// What a broker sends.
+    /// Limits what a broker sends.
     Leader,
-    /// What each other broker sends to it.
+    /// Limits what each other broker sends to a broker.
     Follower,
-    /// What it moves between its disks. It has one, so nothing ever exceeds this.
+    /// Limits what a broker moves between its disks. A broker has only one disk, so this has no effect.
     BetweenDisks,
 }
 
 impl Throttle {
-    /// All of them.
+    /// Every kind of throttle.
     pub const ALL: [Self; 3] = [Self::Leader, Self::Follower, Self::BetweenDisks];
 
-    /// Kafka's name, under which it is stored.
+    /// Kafka's name for the config, under which the rate is stored.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader.replication.throttled.rate",
@@ -43,7 +43,7 @@ impl Throttle {
 }
 
 impl Broker {
-    /// A throttle as it is set for one broker, or with `None` as the default of all.
+    /// The rate that is set for one broker or, if `broker` is `None`, as the default for all brokers.
     pub fn throttle(&self, broker: Option<BrokerId>, throttle: Throttle) -> Option<u64> {
         self.state(|state| throttle.set_for(broker, state))
     }
@@ -51,7 +51,7 @@ impl Broker {
     /// Sets throttles of one broker, or with `None` the defaults of all; a rate of `None` removes one.
     ///
     /// # Errors
-    /// [`ChangeError`]. What changes nothing always succeeds.
+    /// [`ChangeError`]. A call that changes nothing always succeeds.
     #[boxed]
     pub async fn set_throttles(
         &self,
@@ -77,7 +77,7 @@ impl Broker {
         Ok(())
     }
 
-    /// `None` if nothing would change.
+    /// The command that sets these rates; `None` if nothing would change.
     fn plan_throttles(
         &self,
         broker: Option<BrokerId>,

@@ -28,14 +28,15 @@ pub use update::ConfigListEdit;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopic {
     pub name: TopicName,
-    /// How many partitions it has; `None`: the broker's default.
+    /// The number of partitions; `None` for the broker's default.
     pub partitions: Option<u32>,
-    /// `None`: 3, or the number of brokers if smaller, counting initial brokers that have not registered yet.
+    /// `None` means 3, or the number of brokers if that is smaller. Initial brokers count even if they have not
+    /// registered yet.
     pub replication_factor: Option<u16>,
     /// Each partition's brokers, preferred leader first; this also sets the partition and replica counts. `None`
     /// spreads them evenly.
     pub placement: Option<Vec<Vec<BrokerId>>>,
-    /// The configs it overrides.
+    /// The configs that differ from the defaults.
     pub configs: BTreeMap<String, String>,
     /// Only check; create nothing.
     pub validate_only: bool,
@@ -44,9 +45,9 @@ pub struct CreateTopic {
 /// A topic that was created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicCreation {
-    /// The topic; where nothing was to be created, as it would be.
+    /// The new topic or, with `validate_only`, the topic as it would be.
     pub topic: TopicDetails,
-    /// What the user may not expect.
+    /// A warning about something that the user may not expect.
     pub warning: Option<TopicWarning>,
 }
 
@@ -55,15 +56,16 @@ pub struct TopicCreation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDetails {
     pub name: TopicName,
-    /// This incarnation; `None` for a topic that was only checked.
+    /// The topic's id; `None` if its creation was only validated.
     pub id: Option<TopicId>,
-    /// Whether it belongs to the queues or to another service: clients cannot write, trim or delete it.
+    /// Whether the topic belongs to the queues or to another service. Clients cannot write, trim or delete such a
+    /// topic.
     pub is_internal: bool,
     /// How many replicas each partition was placed on.
     pub replication_factor: u16,
     /// The partitions, in order.
     pub partitions: Vec<PartitionDetails>,
-    /// Every config, set or not; empty where configs were not asked for.
+    /// Every config, whether set or not. Empty if configs were not requested.
     pub configs: Vec<TopicConfigDescription>,
 }
 
@@ -73,9 +75,9 @@ pub struct TopicDetails {
 pub struct PartitionDetails {
     pub partition: PartitionIndex,
     pub leader: Option<BrokerId>,
-    /// Whether the leader had recent contact. Without a quorum the last leader stays listed.
+    /// Whether this broker had recent contact with the leader. Without a quorum, the last leader stays listed.
     pub hears_leader: bool,
-    /// The first is the preferred leader.
+    /// The brokers with a replica. The first is the preferred leader.
     pub replicas: Vec<BrokerId>,
     pub in_sync: Vec<BrokerId>,
     pub log_start: Offset,
@@ -90,20 +92,20 @@ pub struct PartitionDetails {
     pub epoch: u64,
     /// Bytes on this broker's disk.
     pub bytes: u64,
-    /// Whether the offsets are those of a replica here that leads or is in sync. Otherwise they are zero or may be behind.
+    /// Whether the offsets come from a local replica that leads or is in sync. Otherwise they are zero or may be stale.
     pub has_current_offsets: bool,
-    /// Why it does not serve here, where it does not.
+    /// Why the partition cannot serve requests on this broker, if there is a fault.
     pub problem: Option<At<PartitionError>>,
-    /// The replicas that may have forgotten, or have lost, what they acknowledged before a power cut.
+    /// The replicas that may have lost, or are known to have lost, acknowledged records in a power cut.
     pub doubts: Vec<DoubtDetails>,
 }
 
-/// A replica that was on `page-cache` in a power cut.
+/// A replica that may have lost acknowledged records in a power cut, for example under the durability `page-cache`.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoubtDetails {
     pub broker: BrokerId,
-    /// The run of its data directory at which that arose.
+    /// The run (opening) of the broker's data directory in which the doubt arose.
     pub since: u64,
     pub state: DoubtStatus,
 }
@@ -120,7 +122,7 @@ pub struct TopicListing {
 /// Topics asked for by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicLookup {
-    /// Those that exist, without their configs.
+    /// The topics that exist, without their configs.
     pub topics: Vec<TopicDetails>,
     /// The names that no topic has.
     pub unknown: Vec<TopicName>,

@@ -32,7 +32,7 @@ pub struct ReassignmentRequest {
 pub struct RebalanceSummary {
     pub moves: Vec<ReplicaMove>,
     pub leader_moves: Vec<LeadershipMove>,
-    /// If there are no moves: why the cluster is uneven all the same.
+    /// Why the cluster is uneven although nothing can move. `None` if there are moves, or the cluster is even.
     pub unevenness: Option<String>,
 }
 
@@ -131,7 +131,7 @@ impl Broker {
         Ok(shown)
     }
 
-    /// Drains a broker's leaderships until it restarts; returns how many it still has.
+    /// Makes a broker give up its leaderships until it restarts. Returns how many partitions it still leads.
     #[boxed]
     pub async fn drain(&self, broker: BrokerId) -> Result<u64, ChangeError> {
         let command = self.state(|state| drain_command(state, broker))?;
@@ -157,13 +157,13 @@ impl Broker {
         self.check_replicas_fit_without(broker)?;
         self.change(Command::DecommissionBroker(broker)).await?;
         let mut after = self.state(Clone::clone);
-        // This broker may not have applied it yet.
+        // The local metadata may not include the command yet, so apply it to the copy.
         let _ = after.apply(&Command::DecommissionBroker(broker));
         self.decommission_moves(&after, broker)
     }
 
-    /// Refuses a decommission that `replicas_max` would leave unfinished, because it cannot be undone. One that has begun
-    /// may be requested again.
+    /// Refuses a decommission that could not finish because the other brokers would exceed `replicas_max`: a
+    /// decommission cannot be undone. A decommission that has already begun may be requested again.
     pub(super) fn check_replicas_fit_without(&self, broker: BrokerId) -> Result<(), ChangeError> {
         let (state, avoid) = (self.state(ClusterState::clone), self.unreachable());
         if state
@@ -180,7 +180,8 @@ impl Broker {
         self.check_capacity(&self.added_by(&unlimited), &[])
     }
 
-    /// The moves under way and still to come, in a state in which the broker is being decommissioned.
+    /// The moves that empty `broker`, both in progress and still to be proposed. `after` is a state in which the broker
+    /// is already being decommissioned.
     pub(super) fn decommission_moves(
         &self,
         after: &ClusterState,
@@ -263,7 +264,7 @@ impl Broker {
     }
 }
 
-/// Drains a broker until its next start.
+/// Builds the command that drains a broker until its next start.
 pub(super) fn drain_command(
     state: &ClusterState,
     broker: BrokerId,

@@ -1,7 +1,7 @@
-//! Which brokers this one is in contact with, and whether its clients are better served by another.
+//! Tracks which brokers this broker is in contact with, and decides when its clients should try another broker.
 //!
-//! A broker cannot tell a cut from the death of the others, so it keeps serving what needs no quorum: its sole replicas,
-//! descriptions, metrics and the console.
+//! A broker cannot tell a network partition from the failure of all other brokers. It therefore keeps serving what
+//! needs no quorum: partitions that have their only replica here, descriptions, metrics and the console.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,13 +11,15 @@ use replication::GroupHandle;
 
 use crate::Broker;
 
-/// Election timeouts without an answer after which a broker is out of contact. By then the others have replaced it.
+/// How many election timeouts a broker may be silent before it is out of contact. By then other brokers have taken over
+/// its leaderships.
 const CONTACT_TIMEOUTS: u32 = 2;
 
-/// Election timeouts within which a quorum elects a leader.
+/// How many election timeouts a quorum may need to elect a leader.
 const ELECTION_TIMEOUTS: u32 = 3;
 
-/// Giving up a forwarded request leaves its outcome unknown, so short election timeouts do not hasten that.
+/// The least silence after which a forwarded request fails. Giving up leaves the request's outcome unknown, so a short
+/// election timeout must not make that happen sooner.
 const FORWARD_SILENCE_MIN: Duration = Duration::from_secs(2);
 
 impl Broker {
@@ -29,8 +31,9 @@ impl Broker {
         silence >= Some(limit.max(FORWARD_SILENCE_MIN))
     }
 
-    /// How long a client should keep asking this broker for leaders that it cannot name, before it tries another.
-    /// `leaderless` has the replicas of each such partition or coordinator; an empty list stands for unknown ones.
+    /// How long a client should keep asking this broker for leaders that the broker does not know, before it tries
+    /// another broker. `leaderless` lists the replicas of each such partition or coordinator; an empty list means that
+    /// the replicas are unknown.
     ///
     /// `None` if no other broker is likely to know more: an election is under way, or the replicas are down.
     pub fn client_patience(&self, leaderless: &[Vec<BrokerId>]) -> Option<Duration> {
@@ -44,11 +47,13 @@ impl Broker {
                 .is_some_and(|r| self.hears(r))
         };
         let heard: BTreeSet<_> = brokers.iter().filter(is_heard).collect();
-        // Of two brokers, neither has a quorum without the other.
+        // A broker that hears no majority is probably the isolated one. In a cluster of two, the other broker has no
+        // quorum either, so the client gains nothing by switching.
         if brokers.len() > 2 && heard.len() <= brokers.len() / 2 {
             return Some(Duration::ZERO);
         }
-        // A quorum that holds no election still follows a leader that only this broker has lost.
+        // If a quorum of the replicas is reachable and elects no leader, it probably still follows a leader that only
+        // this broker cannot reach.
         let may_be_led = |replicas: &Vec<BrokerId>| {
             let count = replicas.iter().filter(|one| heard.contains(one)).count();
             (replicas.len() / 2 + 1..replicas.len()).contains(&count)
@@ -56,7 +61,7 @@ impl Broker {
         (leaderless.iter().any(may_be_led)).then(|| self.election_timeouts(ELECTION_TIMEOUTS))
     }
 
-    /// Whether a group has no leader here, and can get none until other brokers answer.
+    /// Whether this broker hears no leader of the group, and too few of its voters to elect one.
     pub(crate) fn is_cut_off_from(&self, group: &GroupHandle) -> bool {
         if group.hears_leader() {
             return false;

@@ -20,7 +20,7 @@ use crate::partitions::LocalPartition;
 pub struct ClusterOverview {
     /// The cluster's id; `None` before it has formed.
     pub cluster: Option<ClusterId>,
-    /// The broker that answers.
+    /// The broker that produced this description.
     pub broker: BrokerId,
     /// Every broker, sorted by id.
     pub brokers: Vec<BrokerOverview>,
@@ -32,7 +32,7 @@ pub struct ClusterOverview {
     pub leaderless: u64,
     /// Partitions with a replica that may have lost acknowledged records in a power cut.
     pub in_doubt: u64,
-    /// Partitions with a replica that started after an operator accepted such a loss.
+    /// Partitions with a replica that was restarted after an operator accepted the loss of acknowledged records.
     pub lossy: u64,
 }
 
@@ -41,37 +41,38 @@ pub struct ClusterOverview {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerOverview {
     pub id: BrokerId,
-    /// Where clients reach its gRPC API: `host:port`.
+    /// The address of the broker's gRPC API: `host:port`.
     pub grpc_address: String,
-    /// Where brokers reach it: `host:port`.
+    /// The address that other brokers connect to: `host:port`.
     pub peer_address: String,
-    /// Its failure domain, where the operator names one.
+    /// The broker's failure domain, if the operator has set one.
     pub rack: Option<String>,
     /// The administrative state. `Decommissioned` means that it may be stopped.
     pub state: BrokerAdminState,
-    /// Whether the responding broker reaches it. If not, its numbers are stale or unknown.
+    /// Whether the responding broker can reach this broker. If not, the numbers below are stale or unknown.
     pub is_reachable: bool,
-    /// How many partitions it leads.
+    /// How many partitions the broker leads.
     pub leaders: u64,
     /// Leaderships that cannot be transferred: there is no other replica, or all brokers are stopping.
     pub leads_alone: u64,
-    /// Partitions with a replica on it, including those that a move adds or removes.
+    /// Partitions with a replica on the broker, including replicas that a move adds or removes.
     pub replicas: u64,
-    /// The last reported size of its logs.
+    /// The last reported size of the broker's logs.
     pub disk_bytes: Option<u64>,
-    /// Partitions that would lose their quorum without this broker, not counting on draining brokers that stop before
-    /// it. Excludes lost partitions and those with one or two replicas, which can never spare one. Zero if all brokers
-    /// are stopping.
+    /// Partitions that would lose their quorum without this broker, assuming that the draining brokers ahead of it have
+    /// stopped. Excludes lost partitions, and partitions with one or two replicas, which can never spare a replica.
+    /// Zero if all brokers are stopping.
     pub needed_by: u64,
-    /// The same for the state groups.
+    /// Whether a state group would lose its quorum without this broker, by the same rules as `needed_by`.
     pub is_needed_by_metadata: bool,
-    /// If it is unreachable: the partitions with a replica on it that have no quorum on the reachable brokers.
+    /// For an unreachable broker: how many of its partitions have no quorum among the reachable brokers.
     pub must_return_for: u64,
-    /// Partitions with one or two replicas that have one on it, and so stop with it. Excludes lost partitions.
+    /// The broker's partitions that have only one or two replicas, and therefore stop whenever it stops. Excludes lost
+    /// partitions.
     pub always_needed_by: u64,
 }
 
-/// Counted over all partitions.
+/// Counts over all partitions of the cluster, most of them per replica id.
 #[derive(Debug, Default)]
 struct PartitionCounts {
     leaders: HashMap<ReplicaId, u64>,
@@ -134,7 +135,7 @@ impl Broker {
         })
     }
 
-    /// The number of brokers that vote on the metadata. The local log has it before any leader is known.
+    /// The number of voters in the metadata group. It comes from the local log, so it is known before any leader is.
     pub fn metadata_voter_count(&self) -> usize {
         self.metadata.members().voters.len()
     }
@@ -194,7 +195,8 @@ impl Broker {
         }
     }
 
-    /// An emptied broker may still vote in a state group, and stopping it could lose that quorum.
+    /// The administrative state to report. A decommissioned broker counts as still decommissioning while it votes in a
+    /// state group, because stopping it could cost that group its quorum.
     pub(super) fn shown_state(&self, broker: &metadata::BrokerRecord) -> BrokerAdminState {
         let votes = || {
             let mut all = self.state_voters().into_iter();
@@ -258,7 +260,7 @@ impl Broker {
         counts
     }
 
-    /// The view of a partition's leader, if that is reachable and heard from.
+    /// A partition's leader and in-sync set, if the leader is reachable and the local replica, if any, hears it.
     pub(crate) fn live_leader_view(
         &self,
         topic: &Topic,
@@ -292,7 +294,7 @@ impl Broker {
         needed(holders, expected_in_sync(partition), &in_sync, draining)
     }
 
-    /// Whether a partition that is not lost has too few replicas ever to spare one.
+    /// Whether a partition has at most two replicas, and so needs all of them for a quorum. False for a lost partition.
     pub(super) fn needs_every_replica(
         &self,
         topic: &Topic,
@@ -302,7 +304,7 @@ impl Broker {
         expected_in_sync(partition) <= 2 && self.lost(topic, index, partition).is_none()
     }
 
-    /// Whether a state group has no quorum without a replica, even one that can never spare a voter.
+    /// Whether some state group would lose its quorum without `replica`. Includes groups with one or two voters.
     pub(super) fn is_needed_by_metadata(&self, replica: ReplicaId, draining: &[ReplicaId]) -> bool {
         let mut all = self.state_voters().into_iter();
         all.any(|voters| voters.len() <= 2 && voters.contains(&replica))

@@ -1,4 +1,4 @@
-//! Lists the partitions and brokers that are not well, from the metadata and gossip alone.
+//! Lists faulty partitions and unreachable brokers, from the metadata and gossip alone.
 
 use metadata::{DoubtStatus, Partition, Topic};
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
@@ -13,22 +13,22 @@ pub struct FaultyPartition {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     pub has_leader: bool,
-    /// Whether too many of its disks were replaced for it ever to have a leader again.
+    /// Whether so many of the partition's disks were replaced that it can never elect a leader again.
     pub is_lost: bool,
     /// Whether its topic is internal, and so cannot be deleted.
     pub is_internal: bool,
     /// The brokers with a replica, including those that a move adds or removes.
     pub replicas: Vec<BrokerId>,
-    /// The unreachable brokers with a replica, if the others are no quorum.
+    /// The unreachable brokers with a replica, if the reachable replicas do not form a quorum.
     pub must_return: Vec<BrokerId>,
-    /// Empty without a leader, or until the leader has reported.
+    /// The brokers whose replicas are out of sync. Empty without a leader, or until the leader has reported.
     pub out_of_sync: Vec<BrokerId>,
     /// The replicas that may have lost acknowledged records in a power cut.
     pub in_doubt: Vec<BrokerId>,
 }
 
 impl Broker {
-    /// The faulty partitions as far as this broker knows, by topic and partition. Wakes none.
+    /// The faulty partitions as far as this broker knows, sorted by topic and partition. Wakes no hibernating group.
     pub fn faulty_partitions(&self) -> Vec<FaultyPartition> {
         let mut faulty = Vec::new();
         for topic in &self.all_topics() {
@@ -81,7 +81,7 @@ impl Broker {
     }
 }
 
-/// Whether fewer replicas are in sync than should be. The set is empty until the leader has reported it.
+/// Whether fewer replicas are in sync than should be. False while `in_sync` is empty: the leader has not reported yet.
 pub(super) fn is_out_of_sync(partition: &Partition, in_sync: &[ReplicaId]) -> bool {
     (1..expected_in_sync(partition)).contains(&in_sync.len())
 }

@@ -7,7 +7,7 @@ use crate::Broker;
 use crate::cluster_gossip::LeaderView;
 
 impl Broker {
-    /// Whether a partition has a quorum without any one of its replicas.
+    /// Whether a partition keeps its quorum when any one of its replicas fails.
     pub fn tolerates_replica_loss(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
         self.state(|state| {
             let placed = state
@@ -17,7 +17,8 @@ impl Broker {
         })
     }
 
-    /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.
+    /// Whether a replica's broker is reachable. Check this for a leader, because followers without a quorum keep naming
+    /// a leader that has died.
     pub fn is_replica_reachable(&self, leader: ReplicaId) -> bool {
         let broker = self.broker_of(leader);
         leader == self.replica() || broker.is_some_and(|broker| self.gossip.is_reachable(broker))
@@ -41,7 +42,7 @@ impl Broker {
     }
 }
 
-/// What a replica's status says of its leader.
+/// The leader, term and in-sync set in a replica's status; `None` if the replica knows no leader.
 pub(crate) fn of_status(status: &GroupStatus) -> Option<LeaderView> {
     Some(LeaderView {
         leader: status.leader?,

@@ -1,4 +1,5 @@
-//! Partitions without a quorum: for good after disk replacements, or until unreachable brokers return.
+//! Finds partitions that have no quorum, either permanently because disks were replaced, or until unreachable brokers
+//! return.
 
 use metadata::{Partition, Topic};
 use model::{PartitionIndex, ReplicaId, TopicName};
@@ -30,8 +31,9 @@ impl Broker {
         })
     }
 
-    /// The unreachable replicas of a partition whose reachable ones are no quorum. The replicas that a move adds do
-    /// not count, since only a quorum can admit them. Empty for a lost partition, which no return helps.
+    /// The unreachable replicas of a partition, if its reachable replicas do not form a quorum. Replicas that a move
+    /// adds do not count, since only a quorum can admit them. Empty for a lost partition, which no returning broker can
+    /// help.
     pub(super) fn awaited_replicas(&self, partition: &Partition) -> Vec<ReplicaId> {
         let replicas = partition.settled_replicas();
         let quorum = replicas.len() / 2 + 1;
@@ -52,7 +54,8 @@ impl Broker {
         index: PartitionIndex,
         partition: &Partition,
     ) -> Option<At<PartitionError>> {
-        // A replaced disk makes a move, which only a leader could complete.
+        // Replacing a disk starts a move, and only a leader can complete it. Without a leader, `moved_from` therefore
+        // still lists the replicas that held the records.
         let knew = &partition.moved_from;
         let gone = knew
             .iter()

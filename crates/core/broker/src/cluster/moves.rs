@@ -25,7 +25,7 @@ pub struct ReplicaMove {
     pub bytes: Option<u64>,
     /// What blocks the move, for display.
     pub problem: Option<String>,
-    /// The partition epoch after the move is committed. A broker that reports a lower one has not applied it.
+    /// The partition epoch after the move is committed. A broker that reports a lower epoch has not applied the move.
     pub epoch: u64,
 }
 
@@ -58,7 +58,7 @@ pub struct LeadershipMove {
 }
 
 impl Broker {
-    /// The moves that are under way, by topic and partition; only those from or to `broker`, where it is given.
+    /// The moves in progress, sorted by topic and partition. With `broker`, only the moves from or to that broker.
     pub fn moves(&self, broker: Option<BrokerId>) -> Vec<ReplicaMove> {
         let mut moves = Vec::new();
         for topic in &self.moving_topics() {
@@ -83,7 +83,8 @@ impl Broker {
         shown.epoch = partition.epoch;
         let found = self.partitions.find(topic.name(), index).ok();
         match found.map(|found| found.partition) {
-            // A leader without a quorum admits no replica, however far that has caught up.
+            // Report the missing quorum instead of progress: without a quorum the leader cannot admit a replica, even
+            // one that has caught up.
             _ if shown.problem.is_some() => {}
             Some(local) if local.group.serves() => {
                 self.show_progress(&mut shown, &local, partition);

@@ -2,9 +2,12 @@
 
 use model::ReplicaId;
 
-/// The replicas without which too few are in sync for a quorum. Empty if a group of this size can never spare one,
-/// since waiting would not help. Draining replicas stop in id order: otherwise two could count on each other and both
-/// stop, or both wait for ever. Any other replica counts on all that are in sync.
+/// The replicas without which too few would be in sync for a quorum. Empty if a group of this size can never spare a
+/// replica, since waiting would not help.
+///
+/// Draining replicas stop in the order of their ids, so a draining replica does not count on draining ones with a lower
+/// id. Otherwise two of them could count on each other and both stop, or both wait for ever. A replica that is not
+/// draining counts on all in-sync replicas.
 pub(super) fn needed<'a>(
     replicas: impl IntoIterator<Item = &'a ReplicaId>,
     size: usize,

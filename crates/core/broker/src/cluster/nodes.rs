@@ -1,4 +1,4 @@
-//! Lists of the brokers, which cost nothing per partition.
+//! Lists the brokers and looks up topic ids. Nothing here visits partitions, so it stays cheap in a large cluster.
 
 use metadata::format::FORMAT_VERSION;
 use metadata::{BrokerAdminState, ClusterState};
@@ -13,9 +13,9 @@ use crate::listeners::published;
 pub struct KafkaNode {
     /// The broker.
     pub id: BrokerId,
-    /// Where it listens for them: `host:port`.
+    /// The address of the broker's Kafka listener: `host:port`.
     pub address: String,
-    /// Its failure domain, where the operator names one.
+    /// The broker's failure domain, if the operator has set one.
     pub rack: Option<String>,
 }
 
@@ -24,7 +24,7 @@ pub struct KafkaNode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterMember {
     pub id: BrokerId,
-    /// Where clients reach its gRPC API: `host:port`.
+    /// The address of the broker's gRPC API: `host:port`.
     pub grpc_address: String,
     pub is_reachable: bool,
 }
@@ -87,7 +87,7 @@ impl Broker {
         }
     }
 
-    /// Like [`Broker::kafka_nodes`], reachable or not.
+    /// Like [`Broker::kafka_nodes`], but always includes unreachable brokers.
     pub fn all_kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
         let here = self.settings.identity.broker;
         let node = |known: &metadata::BrokerRecord, state: &ClusterState| {
@@ -136,12 +136,12 @@ impl Broker {
         self.state(|state| state.cluster())
     }
 
-    /// The name of the topic of an id; `None` where there is none, or no longer.
+    /// The name of the topic with this id; `None` if there is no such topic.
     pub fn topic_of_id(&self, id: TopicId) -> Option<TopicName> {
         self.state(|state| Some(state.topic(id)?.name().clone()))
     }
 
-    /// The id of the topic that has a name now.
+    /// The id of the topic that currently has this name.
     pub fn id_of_topic(&self, name: &TopicName) -> Option<TopicId> {
         self.state(|state| Some(state.topic_named(name)?.id()))
     }

@@ -1,4 +1,4 @@
-//! What a drain or a decommission would do. Applies the real command to a copy of the state, and changes nothing.
+//! Previews a drain or a decommission by applying the real command to a copy of the metadata.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,7 @@ pub struct DrainPreview {
     pub moving: Vec<LeadershipMove>,
     /// The leaderships that no other replica can take.
     pub staying: Vec<(TopicName, PartitionIndex)>,
-    /// The partitions that would lose their quorum if it stopped, including those with one or two replicas.
+    /// The partitions that would lose their quorum if the broker stopped, including those with one or two replicas.
     pub needed_by: Vec<(TopicName, PartitionIndex)>,
     /// Whether a state group would lose its quorum.
     pub is_needed_by_metadata: bool,

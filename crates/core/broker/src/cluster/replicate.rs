@@ -1,4 +1,4 @@
-//! Finds the topics that survive the loss of no disk, and gives them three replicas.
+//! Finds the topics with fewer than three replicas, which cannot survive the loss of a disk, and adds replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use super::change::MOVES_AT_A_TIME;
 use crate::{Broker, ChangeError};
 
 impl Broker {
-    /// The topics that [`Broker::replicate`] would raise, sorted by name. Empty with fewer than three brokers.
+    /// The topics that [`Broker::replicate`] would add replicas to, sorted by name. Empty with fewer than three
+    /// brokers.
     pub fn topics_with_few_replicas(&self) -> Vec<TopicName> {
         let brokers = self.state(|state| state.staying_broker_count());
         if brokers < usize::from(REPLICATION_FACTOR_DEFAULT) {
@@ -23,8 +24,8 @@ impl Broker {
         topics.map(|topic| topic.name().clone()).collect()
     }
 
-    /// Starts the moves that give these topics three replicas. Without names it takes all topics but those with a lost
-    /// partition, whose move would never end.
+    /// Starts the moves that give these topics three replicas. An empty `names` selects every topic with fewer, except
+    /// topics with a lost partition, whose move would never end.
     ///
     /// # Errors
     /// [`ChangeError`]; some of the moves may be under way.

@@ -55,7 +55,7 @@ impl Broker {
         self.state(|state| state.topics().map(|topic| topic.name().clone()).collect())
     }
 
-    /// One topic, even an internal one.
+    /// The outline and health of one topic, which may be internal.
     ///
     /// # Errors
     /// [`metadata::MetadataRefusal::UnknownTopic`].

@@ -70,7 +70,7 @@ impl Broker {
         found.ok_or(TransferLeadershipError::NoReplica { broker })
     }
 
-    /// The first of `replicas` that is in sync, reachable, may lead, and is not here.
+    /// The first of `replicas` that is in sync, is reachable, may lead, and is on another broker.
     pub(crate) fn next_leader(
         &self,
         replicas: &[ReplicaId],

@@ -7,7 +7,8 @@ use super::BrokerOverview;
 use crate::Broker;
 
 impl Broker {
-    /// The reasons as part of a sentence; `None` if replicas and leaders are spread evenly over all brokers.
+    /// The reasons why the cluster is uneven, as part of a sentence; `None` if replicas and leaders are spread evenly
+    /// over all brokers.
     pub(super) fn unevenness(&self) -> Option<String> {
         let mut brokers = self.describe_cluster().brokers;
         brokers.retain(|broker| broker.state != BrokerAdminState::Decommissioned);

@@ -18,7 +18,7 @@ use super::CoordinatorShard;
 use super::coordinator::confirm;
 use crate::{Broker, ChangeError, CommitError, DeleteOffsetError, GroupError};
 
-/// Bounds of session timeouts; the longest is Kafka's.
+/// The allowed session timeouts. The maximum is Kafka's.
 const SESSION_TIMEOUTS: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(30 * 60);
 
@@ -92,7 +92,7 @@ impl Broker {
     /// Commits offsets: one result for each, in the same order.
     ///
     /// # Errors
-    /// [`GroupError`]: nothing was committed, or that is unknown.
+    /// [`GroupError`]: nothing was committed, or the outcome is unknown.
     #[boxed]
     pub async fn commit_offsets(
         &self,
@@ -111,10 +111,11 @@ impl Broker {
         self.call_coordinator(request).await
     }
 
-    /// The groups that this broker coordinates, by name. Other brokers coordinate others: see [`Broker::coordinators`].
+    /// The groups that this broker coordinates, sorted by name. For a complete list, ask each broker in
+    /// [`Broker::coordinators`].
     ///
     /// # Errors
-    /// [`ChangeError`], where a quorum does not confirm that it does.
+    /// [`ChangeError`] if no quorum confirms that this broker is the coordinator.
     #[boxed]
     pub async fn list_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
         let mut groups = self.list_all_groups().await?;
@@ -122,7 +123,7 @@ impl Broker {
         Ok(groups)
     }
 
-    /// Like [`Broker::list_groups`], with those of transforms.
+    /// Like [`Broker::list_groups`], but includes the groups of transforms.
     #[boxed]
     pub async fn list_all_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
         let mut groups = Vec::new();
@@ -149,14 +150,14 @@ impl Broker {
         self.call_coordinator(request).await
     }
 
-    /// One group, with its members and offsets.
+    /// Describes one group, with its members and offsets.
     #[boxed]
     pub async fn describe_group(&self, group: GroupName) -> Result<GroupDetails, GroupError> {
         self.call_coordinator(DescribeGroup { group }).await
     }
 
-    /// Deletes a group that has no members, with all that it has committed. A share group's queues stay: clients' requests
-    /// go through the queue service's `delete_group`.
+    /// Deletes a group that has no members, with its committed offsets. A share group's queues are not deleted, so a
+    /// client's request must go through the queue service's `delete_group` instead.
     #[boxed]
     pub async fn delete_group_state(&self, group: GroupName) -> Result<(), GroupError> {
         self.call_coordinator(DeleteGroup { group }).await
@@ -171,7 +172,7 @@ impl Broker {
         self.call_coordinator(request).await
     }
 
-    /// Leaves a share group. The member's leases end with its share sessions, or by their time.
+    /// Leaves a share group. The member keeps its leases until its share sessions end or the leases expire.
     #[boxed]
     pub async fn leave_share_group(&self, request: LeaveGroup) -> Result<(), GroupError> {
         self.call_coordinator(LeaveShareGroup(request)).await
@@ -213,7 +214,8 @@ impl Broker {
         self.call_coordinator(request).await
     }
 
-    /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election that can succeed.
+    /// Queues a request at the group's coordinator and waits for the answer. While an election is in progress and can
+    /// succeed, first waits up to `COORDINATOR_WAIT_MAX` for it.
     pub(super) async fn call_coordinator<R: CoordinatorRequest>(
         &self,
         request: R,

@@ -17,15 +17,15 @@ use super::{COORDINATORS, CoordinatorMachine};
 use crate::{Broker, ChangeError};
 use offset_memory::OffsetRefusals;
 
-/// How long to wait for a quorum. After that another broker may be the coordinator.
+/// How long to wait for a quorum. After this long, another broker may have become the coordinator.
 const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The poll interval of `catch_up` and `serving_with_quorum`, and the pause before a restart.
+/// The poll interval of `catch_up` and `serving_with_quorum`, and the pause before the coordinator restarts.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
 
 type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
 
-/// Coordinates whenever this broker leads, until it stops.
+/// Acts as the coordinator whenever this broker leads `group`, until shutdown.
 pub(super) async fn run(
     broker: Arc<Broker>,
     group: StateGroup<CoordinatorMachine>,
@@ -67,7 +67,8 @@ async fn coordinate(
             reason = tenure.run_rounds(&mut queue, &mut refusals) => tracing::debug!(%reason, "coordinator restarts"),
         }
         tenure.end();
-        // A leader may refuse entries while it still serves. A timer that is due would propose again at once.
+        // A leader may refuse entries while it still serves. Without this pause, a timer that is due would propose
+        // again at once.
         if group.serves() && !broker.is_stopping() {
             let _ = timeout(CATCH_UP_INTERVAL, group.stops_serving()).await;
         }
@@ -140,7 +141,8 @@ impl<'a> ActiveCoordinator<'a> {
         self.tenure.end(&reason);
     }
 
-    /// Runs rounds until an error leaves the state or the leadership uncertain; returns that error.
+    /// Decides and commits requests in rounds, one Raft entry at most per round. Returns the first error that leaves
+    /// the state or the leadership uncertain.
     async fn run_rounds(
         &mut self,
         queue: &mut CoordinatorQueue,
@@ -150,7 +152,7 @@ impl<'a> ActiveCoordinator<'a> {
         let mut topics = self.broker.metadata.applied();
         topics.mark_changed();
         loop {
-            // Parked requests would wait here for members that have moved to the next coordinator.
+            // Without a quorum, parked requests would keep waiting for members that have moved to the new coordinator.
             if self.broker.is_cut_off_from(self.group) {
                 return ChangeError::NoQuorum;
             }
@@ -203,7 +205,7 @@ impl<'a> ActiveCoordinator<'a> {
         }
     }
 
-    /// Decides all that can be decided now.
+    /// Decides the next round, from the waiting requests and the timers that are due.
     fn decide(&mut self) -> DecidedRound {
         let (broker, group) = (self.broker, self.group);
         let time = broker.clock.now();
@@ -238,8 +240,8 @@ impl<'a> ActiveCoordinator<'a> {
     }
 }
 
-/// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.
-/// Refuses requests after `QUORUM_WAIT_MAX`.
+/// Waits until the local metadata is at least as new as the metadata behind the coordinator's last decision. With stale
+/// topics, the coordinator would briefly revoke partitions. Refuses requests after `QUORUM_WAIT_MAX`.
 async fn catch_up(
     broker: &Broker,
     group: &StateGroup<CoordinatorMachine>,
@@ -268,7 +270,7 @@ const fn is_without_effect(reason: &ChangeError) -> bool {
     )
 }
 
-/// Confirms the leadership with a quorum, so that the response is no older than any coordinator's earlier one.
+/// Confirms the leadership with a quorum, so that the response is no older than any that a coordinator sent before.
 pub(super) async fn confirm(
     broker: &Broker,
     group: &StateGroup<CoordinatorMachine>,

@@ -1,4 +1,4 @@
-//! A coordinator's groups as a Raft group replicates them.
+//! Adapts `GroupsMachine`, the state of one coordinator, to the `StateMachine` trait of a Raft group.
 
 use bytes::Bytes;
 use groups::GroupsMachine;

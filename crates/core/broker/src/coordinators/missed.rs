@@ -1,8 +1,9 @@
-//! Notices at each commit whether records were deleted before the group had committed past them. After the commit
-//! nothing shows that any more.
+//! Detects records that were deleted before a group had committed past them. The check runs at each commit, because the
+//! new offset hides the gap afterwards.
 //!
-//! A coordinator reads the log starts from its own replicas. The leader of a partition announces a new log start to the
-//! coordinators that have none. The head of that call is `u8 232`, then the partition and its log start in postcard.
+//! A coordinator reads a partition's log start from its own replica. The partition's leader announces a new log start
+//! to the coordinators that have no replica. The head of that peer call is `u8 232`, then the partition and its log
+//! start in postcard.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,17 +23,19 @@ const FORMAT: u8 = 232;
 /// How long a deletion waits for the coordinators.
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What this broker has learned of deletions. None of it is stored.
+/// What this broker has learned about deleted records. Kept in memory only.
 #[derive(Default)]
 pub(crate) struct NoticedDeletions {
     /// The log starts that leaders have announced.
     log_starts: Mutex<BTreeMap<PartitionId, Offset>>,
-    /// Since the last [`Broker::group_positions`]. At most one entry for each committed offset.
+    /// The offsets that groups have missed since the last [`Broker::group_positions`]. Holds at most one entry for each
+    /// committed offset.
     missed: Mutex<BTreeMap<(GroupName, PartitionId), DeletedOffsets>>,
 }
 
 impl Broker {
-    /// A partition's log start, from the local replica or else as its leader has announced it. Never above the true one.
+    /// A partition's log start, from the local replica or else from its leader's last announcement. It may be stale,
+    /// but is never above the true log start.
     pub fn known_log_start(
         &self,
         topic: &TopicName,
@@ -51,8 +54,8 @@ impl Broker {
         }
     }
 
-    /// Sends a new log start to the coordinators without a replica of the partition. One that does not get it, such as
-    /// an older broker, has only its samples.
+    /// Sends a new log start to the coordinators that have no replica of the partition. A coordinator that misses the
+    /// call, such as one on an older broker, learns of the deletion only from its periodic samples.
     pub(crate) async fn announce_log_start(
         &self,
         topic: TopicId,
@@ -79,13 +82,15 @@ impl Broker {
         }
     }
 
-    /// Notes where the offsets that `commit` would replace are below the log start, whatever becomes of the commit.
+    /// Records the partitions in which the offset that `commit` would replace is below the log start. The record stays
+    /// even if the commit then fails.
     pub(super) fn note_missed(&self, commit: &CommitOffsets) {
         let coordinator = self.coordinators.of(&commit.group).group();
         let Some(coordinator) = coordinator.filter(|it| it.serves()) else {
             return;
         };
-        // The log starts are read first: applications delete records right after they have committed past them.
+        // Read the log starts before the committed offsets. Applications delete records right after they have committed
+        // past them, so the other order could report records as missed that were consumed.
         let mut log_starts = Vec::new();
         for ((name, partition), _) in &commit.offsets {
             if let Some(topic) = self.state(|state| state.topic_named(name).map(|it| it.id()))
@@ -99,7 +104,7 @@ impl Broker {
         if log_starts.is_empty() {
             return;
         }
-        // Under the state's lock, so that no sample sees a later offset and lacks the note.
+        // Record the gap under the state's lock, so that no sample sees a later offset without the gap.
         coordinator.read(|machine| {
             for (id, log_start) in log_starts {
                 let committed = machine.0.committed_offset(&commit.group, &id);
@@ -119,7 +124,7 @@ impl Broker {
         });
     }
 
-    /// Moves the notes into the positions that were just read, and forgets what is known of deleted topics and groups.
+    /// Moves the missed offsets into the positions that were just read, and drops entries of deleted topics and groups.
     pub(super) fn hand_over_missed(&self, found: &mut CoordinatedGroups) {
         self.state(|state| {
             let mut log_starts = self.deletions.log_starts.lock();

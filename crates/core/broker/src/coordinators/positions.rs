@@ -20,8 +20,9 @@ pub struct CoordinatedGroups {
 }
 
 impl Broker {
-    /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but they are read
-    /// at slightly different times. What commits have found deleted is returned once.
+    /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but different
+    /// groups are read at slightly different times. Offsets that a group has missed through deletion are returned by
+    /// one call only.
     #[boxed]
     pub async fn group_positions(&self) -> CoordinatedGroups {
         let here = Some(self.settings.identity.broker);

@@ -1,4 +1,5 @@
-//! What the coordinators that this broker leads do for transactions. `transaction-service` has the rest.
+//! The transaction requests that the coordinators on this broker answer. The rest of transactions is in
+//! `transaction-service`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,12 +20,13 @@ use crate::{
     Broker, ChangeError, CommitError, CommittedOffset, FetchOffsets, GroupError, NamedPartition,
 };
 
-/// A moment by the coordinators' own count, which no clock can skew.
+/// The number of each coordinator's next transaction. It marks a point in time without depending on any clock.
 #[derive(Clone, Copy, Debug)]
 pub struct NextTransactions([TransactionNumber; COORDINATORS.len()]);
 
 impl NextTransactions {
-    /// The id's transactions with a lower number had begun by then.
+    /// The next transaction number at the coordinator of `id`. The id's transactions with a lower number had begun when
+    /// this value was taken.
     pub fn of(&self, id: &TransactionalId) -> TransactionNumber {
         if planted::has(Bug::TrustOldConnections) {
             return TransactionNumber(u64::MAX);
@@ -34,7 +36,7 @@ impl NextTransactions {
 }
 
 impl Broker {
-    /// This moment, as far as the local replicas have applied.
+    /// The coordinators' next transaction numbers, as far as the local replicas have applied.
     pub fn next_transactions(&self) -> NextTransactions {
         NextTransactions(self.coordinators.0.each_ref().map(
             |coordinator| match coordinator.group() {
@@ -44,7 +46,8 @@ impl Broker {
         ))
     }
 
-    /// Decides an action, if this broker coordinates the id. With `spare`, the cluster must have the format of transactions.
+    /// Decides an action, if this broker coordinates the id. `spare` is an unused producer id for the coordinator to
+    /// assign; pass one only if the cluster's metadata format supports transactions.
     #[boxed]
     pub async fn decide_transaction(
         &self,
@@ -66,7 +69,7 @@ impl Broker {
             })?
     }
 
-    /// Adds offsets to a transaction: one result for each, or `None` if it has ended.
+    /// Adds offsets to a transaction. Returns one result per offset, or `None` if the transaction has ended.
     #[boxed]
     pub async fn commit_pending_offsets(
         &self,
@@ -91,7 +94,7 @@ impl Broker {
         self.call_coordinator(FetchStableOffsets(request)).await
     }
 
-    /// An id's record, confirmed by a quorum.
+    /// The record of a transactional id. A quorum first confirms that this broker is its coordinator.
     #[boxed]
     pub async fn describe_transaction(
         &self,
@@ -105,7 +108,8 @@ impl Broker {
         }
     }
 
-    /// The ids that this broker coordinates. Fails while any coordinator is unknown: no broker would list its ids.
+    /// The transactional ids that this broker coordinates. Fails while any coordinator has no known leader, because no
+    /// broker would list that coordinator's ids.
     #[boxed]
     pub async fn list_transactions(
         &self,
@@ -125,7 +129,8 @@ impl Broker {
         Ok(all)
     }
 
-    /// Visits the coordinators that this broker leads, if its metadata has all topics that they know of.
+    /// Visits each coordinator that this broker leads. Skips a coordinator that has decided on newer metadata than this
+    /// broker has applied, since it may refer to topics that are unknown here.
     pub fn visit_led_coordinators(&self, visit: &mut dyn FnMut(&GroupsMachine)) {
         let metadata = self.metadata.applied_index().get();
         let groups = self.coordinators.iter().filter_map(|it| it.group());
@@ -145,7 +150,8 @@ impl Broker {
         }
     }
 
-    /// Waits up to `within` until those replicas have applied all that was acknowledged, and returns whether they have.
+    /// Waits up to `within` until the local replicas of all coordinators have applied every acknowledged change.
+    /// Returns whether they have.
     #[boxed]
     pub async fn refresh_coordinators(&self, within: Duration) -> bool {
         let mut waits = Vec::new();
@@ -155,7 +161,7 @@ impl Broker {
         join_all(waits).await == [true; COORDINATORS.len()]
     }
 
-    /// Wakes one task after each round of a coordinator that has markers to send.
+    /// Notified after each round of a coordinator that has transaction markers to send. Wakes one task.
     pub fn markers_due(&self) -> &Notify {
         &self.markers_due
     }

@@ -4,8 +4,8 @@ use std::fmt;
 
 use model::{PartitionIndex, TopicName};
 
-/// An error of one partition. The broker passes bare errors internally and adds topic and partition where a result
-/// leaves it.
+/// An error with the partition in which it occurred. The broker passes bare errors internally, and adds the topic and
+/// partition when it returns a result to its caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct At<E> {
     /// The topic that the request named.

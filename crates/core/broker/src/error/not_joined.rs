@@ -8,6 +8,6 @@ use thiserror::Error;
     "this broker has not joined its cluster yet: {reason}; ask another one, or try again in a moment"
 )]
 pub struct NotJoined {
-    /// What it waits for.
+    /// What the registration is waiting for.
     pub reason: String,
 }

@@ -10,7 +10,7 @@ use super::{Explain, MissingTopicError, NotJoined};
 /// The message of [`PartitionError::ShuttingDown`].
 pub(crate) const SHUTTING_DOWN: &str = "the broker is shutting down; try again in a moment";
 
-/// Why a partition does not serve.
+/// Why a partition cannot serve a request on this broker.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionError {
@@ -20,7 +20,7 @@ pub enum PartitionError {
     UnknownPartition {
         partitions: u32,
     },
-    /// Another broker leads, or none.
+    /// Another broker leads the partition, or it has no leader.
     NotLeader {
         leader: Option<BrokerId>,
     },
@@ -40,12 +40,12 @@ pub enum PartitionError {
     },
     /// The local replica may have lost acknowledged records in a power cut.
     InDoubt {
-        /// The run of the data directory at which the doubt arose.
+        /// The run (opening) of the data directory in which the doubt arose.
         since: u64,
-        /// What it waits for.
+        /// What the replica is waiting for.
         reason: String,
     },
-    /// The replica here is damaged, and what is missing is copied from the others.
+    /// The local replica is damaged, and the missing data is being copied from the other replicas.
     BeingRepaired {
         leader: Option<BrokerId>,
         damage: String,
@@ -55,7 +55,7 @@ pub enum PartitionError {
         reason: String,
     },
     Opening,
-    /// The replica here has not yet removed the deleted values below this offset.
+    /// The cleaner has not yet removed the deleted values below `barrier` from the local replica.
     NotCleaned {
         barrier: Offset,
     },
@@ -63,7 +63,7 @@ pub enum PartitionError {
     Stopped {
         reason: String,
     },
-    /// This broker does not know the cluster as it is: whether there is such a partition is for another one to say.
+    /// This broker's metadata may be stale, so only another broker can say whether the partition exists.
     NotJoined(NotJoined),
     ShuttingDown,
 }
@@ -133,7 +133,7 @@ fn hint(leader: Option<BrokerId>) -> String {
     }
 }
 
-/// An internal topic cannot be deleted.
+/// The advice for a lost partition. An internal topic cannot be deleted, so its loss must be accepted instead.
 fn lost_remedy(topic: &TopicName) -> String {
     match topic.as_str() == QUEUE_LOGS_TOPIC || ServiceTopic::is_name(topic.as_str()) {
         true => format!("`strand topic accept-loss {topic}` lets it begin again without them"),

@@ -11,7 +11,7 @@ use super::{ChangeError, Explain, MissingTopicError, PartitionError};
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProduceBatchError {
-    /// The partition does not serve.
+    /// The partition cannot serve requests on this broker.
     Partition(PartitionError),
     Invalid {
         reason: InvalidBatch,
@@ -20,13 +20,13 @@ pub enum ProduceBatchError {
     NotCreated {
         reason: ChangeError,
     },
-    /// The log refuses the batch: its sequence number, producer epoch or expected offset does not fit.
+    /// The log refuses the batch: its sequence number, producer epoch or expected offset does not match.
     Refused(ProduceRefusal),
-    /// The broker remembers no further producer now.
+    /// The batch comes from a new producer, and the broker already tracks `producers_max` producers.
     TooManyProducers(TooManyProducers),
-    /// Its transaction's coordinator has refused, or not answered.
+    /// The transaction coordinator refused the batch, or did not answer.
     Transaction(TransactionError),
-    /// A record fails the topic's `schema.validation`. The reason may quote it.
+    /// A record fails the topic's `schema.validation`. The reason may quote the record.
     Unfit {
         reason: String,
     },
@@ -36,7 +36,8 @@ pub enum ProduceBatchError {
     },
     /// The topic belongs to a service.
     InternalTopic,
-    /// The leader's disk is full, or too many followers' are. Sizes are in bytes, without the space that is kept back.
+    /// The leader's disk is full, or the disks of too many followers are. Sizes are in bytes, and `free` excludes the
+    /// space reserved for writes of higher priority.
     NoSpace {
         needed: u64,
         free: u64,
@@ -46,7 +47,7 @@ pub enum ProduceBatchError {
 }
 
 impl ProduceBatchError {
-    /// Whether the same batch may pass later.
+    /// Whether the same batch may be accepted later.
     pub(crate) fn is_retryable(&self) -> bool {
         match self {
             Self::Partition(_)

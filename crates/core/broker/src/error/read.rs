@@ -11,7 +11,7 @@ use super::{Explain, PartitionError};
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchError {
-    /// The partition does not serve.
+    /// The partition cannot serve requests on this broker.
     Partition(PartitionError),
     /// The topic belongs to the queues or to another service.
     InternalTopic,
@@ -19,7 +19,7 @@ pub enum FetchError {
     BelowLogStart { wanted: Offset, log_start: Offset },
     /// The records do not exist.
     AboveLogEnd { wanted: Offset, log_end: Offset },
-    /// Stored bytes are not what was written.
+    /// The stored bytes differ from what was written.
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
@@ -73,11 +73,11 @@ impl From<PartitionError> for FetchError {
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListOffsetsError {
-    /// The partition does not serve, or its bytes cannot be read.
+    /// The partition cannot serve requests on this broker, or its log cannot be read.
     Read(FetchError),
-    /// The batch at the time asked for has records that cannot be decoded.
+    /// The batch at the requested timestamp has records that cannot be decoded.
     Records { reason: RecordError },
-    /// A search for a record has reached its limit. The next one resumes it.
+    /// The search for a record has read as many bytes as one search may. Repeating the request resumes it.
     Unfinished { reached: Offset },
 }
 

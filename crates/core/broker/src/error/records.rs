@@ -8,7 +8,7 @@ use super::{Explain, PartitionError};
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeleteRecordsError {
-    /// The partition does not serve.
+    /// The partition cannot serve requests on this broker.
     Partition(PartitionError),
     /// Records that are not committed cannot be deleted.
     AboveHighWatermark {
@@ -19,7 +19,7 @@ pub enum DeleteRecordsError {
     InternalTopic,
     /// The disk is too full to record the deletion. Sizes are in bytes.
     NoSpace { needed: u64, free: u64 },
-    /// Leadership was lost, or the partition stopped, in between.
+    /// Leadership was lost, or the partition stopped, before the deletion was known to be committed.
     OutcomeUnknown,
 }
 

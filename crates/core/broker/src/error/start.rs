@@ -32,14 +32,14 @@ pub enum StartError {
     /// The cluster refuses this broker.
     #[error("broker cannot register with its cluster: {0}")]
     Register(#[source] ChangeError),
-    /// The directory belongs to another cluster than the one that was found.
+    /// The data directory belongs to one cluster, and the metadata in it to another.
     #[error(
         "this data directory belongs to cluster {ours}, but the metadata in it is of cluster {found}; restore it, or start with an empty one"
     )]
     OtherCluster {
-        /// The directory's.
+        /// The cluster id of the data directory.
         ours: ClusterId,
-        /// The metadata's.
+        /// The cluster id in the metadata.
         found: ClusterId,
     },
     /// The logs were opened with another replica id than the cluster issued.
@@ -47,7 +47,7 @@ pub enum StartError {
         "the cluster knows this broker as replica {issued}, its logs were opened as replica {opened}; start with an empty data directory"
     )]
     OtherReplica { issued: u64, opened: u64 },
-    /// There are partitions, and no metadata that knows them.
+    /// The data directory holds partitions, but the metadata that describes them is missing.
     #[error(
         "the data directory holds {partitions} partitions, but the cluster's metadata in `state/metadata` is gone; {REPAIR_ADVICE}"
     )]

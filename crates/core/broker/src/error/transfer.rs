@@ -8,7 +8,7 @@ use super::{Explain, PartitionError};
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferLeadershipError {
-    /// The partition does not serve, or not here.
+    /// The partition cannot serve requests on this broker.
     Partition(PartitionError),
     /// The target broker has no replica.
     NoReplica { broker: BrokerId },

@@ -1,4 +1,4 @@
-//! Finds the aborted transactions among uncommitted records, so that a reader can mark their records.
+//! Finds the aborted transactions in a read-uncommitted fetch, so that the reader can flag their records.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::read::read_error;
 use crate::partitions::LocalPartition;
 use crate::{FetchError, PartitionError};
 
-/// The result is complete for the offsets that were stable before the call.
+/// The aborted ranges within `offsets`. The result is complete for the offsets that were stable before the call.
 pub(super) async fn among(
     partition: &Arc<LocalPartition>,
     offsets: Range<Offset>,
@@ -27,7 +27,8 @@ pub(super) async fn among(
     }
     let found = blocking(move || log.aborted_ranges(offsets)).await;
     match found.map_err(|_| PartitionError::ShuttingDown)? {
-        // The segment was purged after the read. The reader's position may still be valid, so it must not get this error.
+        // The segment was deleted after the read. The reader's next position may still be valid, so the fetch must not
+        // fail with this error.
         Err(ReadFromError::BelowLogStart { .. }) => Ok(Vec::new()),
         found => found.map_err(read_error),
     }

@@ -1,4 +1,4 @@
-//! The memory of fetched batches that are not sent yet.
+//! The memory budget for batches that were fetched but are not sent yet.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use replication::ByteBudget;
 use super::FetchPermit;
 use crate::Broker;
 
-/// Responses up to this size have an eighth of the budget reserved, so tailing readers do not queue behind bulk reads.
+/// Responses up to this size have an eighth of the budget reserved for them, so that tailing readers do not queue
+/// behind bulk reads.
 const SMALL_BYTES: u64 = 64 << 10;
 
 /// The memory that all fetches together may be sending.
@@ -16,9 +17,10 @@ const SMALL_BYTES: u64 = 64 << 10;
 pub(crate) struct FetchBudget {
     any: ByteBudget,
     small: ByteBudget,
-    /// Comes on top. Its holders may wait for the other two, at any broker, but never the reverse.
+    /// An additional budget, for records fetched from other brokers. To avoid deadlock, a holder of this budget may
+    /// wait for `any` or `small` on any broker, but never the reverse.
     forwarded: ByteBudget,
-    /// Each fetch that waits holds a clone.
+    /// Each fetch that waits for memory holds a clone, so the reference count shows whether any is waiting.
     waiters: Arc<()>,
 }
 
@@ -60,7 +62,7 @@ impl FetchBudget {
 }
 
 impl Broker {
-    /// Waits for memory to hold records from another broker. Hold no other permit meanwhile.
+    /// Waits for memory to hold records from another broker. The caller must hold no other permit while it waits.
     #[boxed]
     pub async fn reserve_forwarded(&self, bytes: u64) -> FetchPermit {
         let budget = &self.fetch_budget;

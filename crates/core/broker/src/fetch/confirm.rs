@@ -1,12 +1,14 @@
 //! Confirms the leadership before a fetch responds. A paused or isolated leader learns late of its successor and would
 //! report a stale log end.
 //!
-//! Records and offsets are served under a lease: no round trip is needed if a quorum responded within two thirds of an
-//! election timeout. A voter that responded elects no other leader for that long, unless it restarts (and forgets the
-//! response), the leader transfers leadership, or its connections to the leader's broker close. So within the lease a
-//! fetch may be slightly stale: fewer records, all committed, and an older high watermark; the next fetch returns the
-//! rest. "Offset above log end" must never be stale, because clients reset their position on it, and neither may
-//! ListOffsets results: both ask a quorum.
+//! Fetches are served under a lease: no round trip is needed if a quorum responded within two thirds of an election
+//! timeout. A voter that responded elects no other leader for that long, unless it restarts (and forgets the response),
+//! the leader transfers leadership, or the voter's connections to the leader's broker close. In those cases a fetch
+//! within the lease may be slightly stale. It returns fewer records, all committed, and an older high watermark, and
+//! the next fetch returns the rest.
+//!
+//! Two answers must never be stale, and always ask a quorum: "offset above log end", on which clients reset their
+//! position, and the results of ListOffsets.
 
 use std::time::Duration;
 
@@ -20,7 +22,7 @@ use super::{FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{At, FetchError, PartitionError};
 
-/// How long to wait for a quorum. After that another broker may be the leader.
+/// How long to wait for a quorum. After this long, another broker may have become the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Asks a quorum for each partition whose lease has expired or whose offset is above the log end. Unconfirmed results

@@ -13,23 +13,25 @@ use super::{FetchPermit, FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{Broker, FetchError};
 
-/// The size of the records is unknown, so reads start small and double while all their batches are wanted.
+/// The smallest and largest size of one read. The size of the records is unknown, so reads start small and double as
+/// long as all their batches are wanted.
 const READ_BYTES: Range<u64> = 16 << 10..4 << 20;
 
-/// Whole batches, by offset.
+/// The whole batches that cover some wanted offsets, in offset order.
 #[derive(Debug, Default)]
 pub struct CoveringBatches {
     pub batches: Vec<Bytes>,
     pub bytes: u64,
-    /// The offsets of the batches, with adjoining ones merged.
+    /// The offset ranges of the batches, with adjacent ranges merged.
     pub held: Vec<Range<Offset>>,
-    /// The wanted offsets below this one are in the batches, or are markers or aborted.
+    /// Every wanted offset below this one is in `batches`, is a marker, or was aborted.
     pub end_offset: Offset,
 }
 
 impl Broker {
-    /// Reads the batches that overlap ascending, disjoint `ranges`, up to `bytes_max`. With `is_first` the first batch
-    /// may exceed that. Reserve the bytes with [`Broker::reserve_fetched`].
+    /// Reads the batches that overlap `ranges`, which must be ascending and disjoint, up to `bytes_max`. With
+    /// `is_first`, the first batch may exceed that limit. The caller reserves the memory with
+    /// [`Broker::reserve_fetched`].
     #[boxed]
     pub async fn read_covering(
         &self,
@@ -84,7 +86,7 @@ impl Broker {
         Ok(covering)
     }
 
-    /// Waits until the fetch memory budget has these bytes.
+    /// Waits until `bytes` of the fetch memory budget are free, and takes them.
     pub async fn reserve_fetched(&self, bytes: u64) -> FetchPermit {
         self.fetch_budget.take(bytes).await
     }
@@ -122,7 +124,7 @@ fn next_wanted(ranges: &[Range<Offset>], from: Offset) -> Option<Offset> {
     Some(range.start.max(from))
 }
 
-/// The log has checked these batches.
+/// Splits a run into its batches. The log has already validated them.
 fn split_batches(mut run: Bytes) -> impl Iterator<Item = (BatchHeader, Bytes)> {
     std::iter::from_fn(move || {
         let header = BatchHeader::parse(&run).ok()?;

@@ -1,5 +1,5 @@
-//! The partitions that a reader follows across fetches. One that was read to its end is *parked*, and is not read again
-//! until it changes. The others are *due*, in turns, so that none starves.
+//! The partitions that a reader follows across fetches. A partition that was read to its end is *parked*, and is not
+//! read again until it changes. The others are *due*, and are read in turn so that none starves.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -17,15 +17,16 @@ use super::wait::is_cut_off;
 use crate::Broker;
 use crate::partitions::LocalPartition;
 
-/// Nothing reports an expired lease, so the parked partitions are checked, at most this often.
+/// The least time between two checks of the parked partitions' leader leases. They are polled because no event signals
+/// that a lease has expired.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Partitions and their read positions, under keys of the caller's choice.
 pub struct FollowedPartitions {
     all: BTreeMap<u64, FollowedPartition>,
-    /// How many partitions each topic has here.
+    /// How many followed partitions each topic has.
     topics: BTreeMap<TopicName, usize>,
-    /// Keys by turn.
+    /// The keys of the due partitions, by their turn.
     due: BTreeMap<u64, u64>,
     last_turn: u64,
     changed: Arc<ChangedPartitions>,
@@ -35,9 +36,10 @@ pub struct FollowedPartitions {
 
 struct FollowedPartition {
     wanted: PartitionFetch,
-    /// Its latest turn; it is in `due` unless it is parked.
+    /// The partition's position in the read order. `due` has an entry under this number unless it is parked.
     turn: u64,
-    /// Without the partition if it has one voter, whose lease cannot end.
+    /// Set while parked: the partition, to check its lease, and the watch for changes. The partition is left out if it
+    /// has a single voter, whose lease cannot expire.
     parked: Option<(Option<Weak<LocalPartition>>, Arc<ChangeWatch>)>,
 }
 
@@ -69,7 +71,7 @@ impl FollowedPartitions {
         self.enqueue(key);
     }
 
-    /// Moves a read position. Fetching does not.
+    /// Moves a partition's read position. A fetch never moves it, so the caller must.
     pub fn seek(&mut self, key: u64, offset: Offset) {
         if let Some(one) = self
             .all
@@ -112,7 +114,7 @@ impl FollowedPartitions {
         self.all.len()
     }
 
-    /// Each topic once.
+    /// The topics of the followed partitions, without duplicates.
     pub fn topics(&self) -> impl Iterator<Item = &TopicName> {
         self.topics.keys()
     }
@@ -154,8 +156,8 @@ impl FollowedPartitions {
         }
     }
 
-    /// Parks the partitions that a response has found at their end. The others keep their turn until they are moved:
-    /// the caller may not deliver all that was read.
+    /// Parks the partitions that a response has found at their end. The others keep their turn until the caller seeks
+    /// them, because the caller may not deliver all that was read.
     pub(super) fn park(
         &mut self,
         keys: &[u64],
@@ -172,7 +174,7 @@ impl FollowedPartitions {
                 let watch = self
                     .changed
                     .watch(&partition.group, read.ends(), *key, is_near);
-                // After the watch, which reports a change of members.
+                // Read the members after registering the watch, which reports any later change of them.
                 let has_lease = is_near || partition.group.members().voters.len() > 1;
                 one.parked = Some((has_lease.then(|| Arc::downgrade(partition)), watch));
                 self.due.remove(&one.turn);

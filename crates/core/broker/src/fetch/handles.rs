@@ -17,7 +17,8 @@ const TOPICS_MAX: usize = 100;
 /// An open partition, or why there is none to read from.
 pub(super) type FoundPartition = Result<Arc<LocalPartition>, FetchError>;
 
-/// A client's topics in one version of the table. Weak references let closed topics be freed.
+/// The topics that a client has looked up in the current version of the topic table. The references are weak, so that
+/// closed topics can be freed.
 pub(super) struct TopicHandles {
     /// Whether internal topics may be read.
     pub(super) is_of_service: bool,
@@ -34,7 +35,7 @@ impl TopicHandles {
         }
     }
 
-    /// The partition, where its topic is known, the table is the same, and it is open.
+    /// The partition, if its topic is cached, the table has not changed since, and the partition is open.
     pub(super) fn get(&self, name: &TopicName, partition: PartitionIndex) -> Option<Located> {
         // An error means that the broker has stopped.
         if self.topics.is_empty() || self.tables.has_changed().unwrap_or(true) {

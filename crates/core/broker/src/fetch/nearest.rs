@@ -15,25 +15,27 @@ use super::{FetchedPartition, PartitionFetch};
 use crate::Broker;
 use crate::partitions::LocalPartition;
 
-/// The least time between two referrals of one client and partition. It doubles while they do not last.
+/// The least time between two referrals of a client for one partition. The pause doubles, up to `PAUSE_MAX`, while the
+/// client keeps coming back to the leader.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(80);
 
-/// Bounds a connection's memory.
+/// The most partitions that one connection tracks, which bounds its memory.
 const REFERRALS_MAX: usize = 10_000;
 
-/// Refers a client in another rack to the followers there. A client that returns is served until it has made
-/// progress, so a follower that it cannot use does not stall it.
+/// Refers a client in another rack to the followers in that rack. If the client comes back, the leader serves it until
+/// it has made progress, so that a follower that it cannot use does not stall it.
 #[derive(Default)]
 pub(super) struct RackReferrals {
     pub(super) rack: String,
-    /// When, and at which offset, a follower was last looked for, and the pause after that.
+    /// For each partition: when a follower was last looked for, the fetch offset at that time, and the pause before the
+    /// next attempt.
     considered: HashMap<(TopicName, PartitionIndex), (Instant, Offset, Duration)>,
     full_since: Option<Instant>,
 }
 
 impl RackReferrals {
-    /// Replaces records by referrals. Returns whether there are any.
+    /// Replaces the records of each partition that is due by a referral to a follower. Returns whether it made any.
     pub(super) fn refer(
         &mut self,
         broker: &Broker,
@@ -73,7 +75,7 @@ impl RackReferrals {
             Some((at, _, pause)) if at.elapsed() < *pause => return false,
             Some((at, _, pause)) if at.elapsed() < 2 * *pause => PAUSE_MAX.min(2 * *pause),
             None if is_full => {
-                // Those that were referred have returned by then, if at all.
+                // Clear the full map after `PAUSE_MAX`. A referred client that comes back at all has done so by then.
                 if self.full_since.get_or_insert_with(Instant::now).elapsed() >= PAUSE_MAX {
                     (self.considered, self.full_since) = (HashMap::new(), None);
                 }
@@ -106,12 +108,13 @@ impl Broker {
             })
     }
 
-    /// Whether a client that names `rack` is beside this broker.
+    /// Whether this broker is in the rack that a client names. An empty name matches no rack.
     pub fn is_in_rack(&self, rack: &str) -> bool {
         !rack.is_empty() && self.settings.identity.rack.as_deref() == Some(rack)
     }
 
-    /// Waits until no follower serves records that this leader has deleted.
+    /// Waits until no follower can still serve records that this leader has deleted. Only followers with a rack serve
+    /// clients, so only they are awaited.
     pub(crate) async fn await_followers_with_rack(&self, partition: &LocalPartition) {
         let mut followers: Vec<_> = partition
             .group
@@ -129,7 +132,7 @@ impl Broker {
         partition.group.await_followers(&followers).await;
     }
 
-    /// An in-sync follower that Kafka's clients can read from.
+    /// An in-sync follower in `rack` that Kafka clients can read from.
     fn follower_in(&self, rack: &str, partition: &LocalPartition) -> Option<BrokerId> {
         let followers = partition.group.followers();
         let near: Vec<_> = self.state(|state| {

@@ -11,7 +11,7 @@ use super::{FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{At, FetchError, PartitionError};
 
-/// What was read of all partitions.
+/// The result of reading each partition of a fetch once.
 #[derive(Debug, Default)]
 pub(super) struct ReadPass {
     pub(super) partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
@@ -27,7 +27,8 @@ impl ReadPass {
         self.partitions.iter().any(Result::is_err)
     }
 
-    /// The bytes that are on the heap. The others are page cache, which the kernel sends and may drop.
+    /// The bytes of the runs that are on the heap. The other runs are in the page cache, which the kernel sends from
+    /// and may evict.
     pub(super) fn bytes_without_file(&self) -> u64 {
         let read = self.partitions.iter().flatten();
         let runs = read.flat_map(|read| read.batches.iter().zip(&read.files));
@@ -39,26 +40,26 @@ impl ReadPass {
 /// How the caller sends the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FetchDelivery {
-    /// The caller reads them from memory.
+    /// The caller reads the batches from memory.
     InMemory,
-    /// The kernel sends them from their files.
+    /// The kernel sends the batches from their files.
     FromFiles,
 }
 
 /// What a client sees of a partition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReaderView {
-    /// Whether it is in this broker's rack.
+    /// Whether the client is in this broker's rack.
     pub(super) is_near: bool,
     pub(super) isolation: Isolation,
-    /// Whether it skips markers and aborted batches itself.
+    /// Whether the client receives markers and aborted batches, and skips them itself.
     pub(super) gets_markers: bool,
-    /// Whether it must not get the marker that stands for the last settled offset.
+    /// Whether the client must not receive the filler, the marker that stands for the last settled offset.
     pub(super) hides_filler: bool,
 }
 
-/// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read
-/// on a blocking thread. Followers serve only a client that `is_near`.
+/// Reads the partitions in the given order, up to `bytes_max`, which only the first batch may exceed. A read that may
+/// need the disk runs on a blocking thread. Followers serve only a client that `is_near`.
 pub(super) async fn read_all(
     wanted: &[PartitionFetch],
     found: &[FoundPartition],
@@ -66,7 +67,7 @@ pub(super) async fn read_all(
     delivery: FetchDelivery,
     view: ReaderView,
 ) -> ReadPass {
-    // What is filtered out counts against the limit too.
+    // Bytes that are read and then filtered out count against the limit too.
     let (mut all, mut left) = (ReadPass::default(), bytes_max);
     for (wanted, found) in wanted.iter().zip(found) {
         let limits = PartitionReadLimits {
@@ -82,7 +83,8 @@ pub(super) async fn read_all(
             Ok(partition) => read_one(partition, wanted, limits, delivery, view, follows).await,
             Err(error) => Err(error.clone()),
         };
-        // A client that gets markers moves on only by the batches that it gets, so it must wait for one.
+        // A client that receives markers advances its position only by the batches that it receives. An empty response
+        // would not advance it, so its fetch must keep waiting.
         all.has_skipped |= !view.gets_markers
             && read
                 .as_ref()
@@ -97,7 +99,7 @@ pub(super) async fn read_all(
 /// The request's remaining byte limit.
 struct PartitionReadLimits<'a> {
     left: &'a mut u64,
-    /// Only the very first batch may exceed it.
+    /// Whether nothing was read yet. Only the first batch of a response may exceed the limit.
     is_first: bool,
 }
 
@@ -113,7 +115,8 @@ async fn read_one(
         true => partition.group.watch_commits(),
         false => partition.check_serves()?,
     }
-    // Taken before the read: a fetch that waits for more continues as soon as the ends differ from these.
+    // Take the ends before the read, so that no commit is missed: a waiting fetch wakes as soon as the ends differ from
+    // these.
     let (mut ends, isolation) = (partition.group.ends(), view.isolation);
     if *limits.left == 0 && !limits.is_first {
         return Ok(served(ends, wanted.offset, None));
@@ -123,7 +126,7 @@ async fn read_one(
     let (group, from) = (&partition.group, wanted.offset);
     let mut next = from;
     let mut read = loop {
-        // At the end there is nothing to read.
+        // A read at the end touches no data, so it needs no blocking thread.
         let is_at_end = next >= ends.end_for(isolation);
         let sent = match delivery {
             FetchDelivery::FromFiles if view.gets_markers => {
@@ -145,7 +148,8 @@ async fn read_one(
             _ if follows => partition.not_leader(partition.group.leader().0).into(),
             error => error,
         })?;
-        // If the filler was all, the client can cross the gap only by the records after it.
+        // If the read held only the filler, read on: the client can cross the gap only by receiving the records after
+        // it.
         match view.hides_filler && read.remove_filler() && read.bytes == 0 {
             true => next = read.next_offset,
             false => break read,

@@ -43,14 +43,15 @@ impl Broker {
         }
     }
 
-    /// As [`PartitionReader::fetch`], once.
+    /// Runs one [`PartitionReader::fetch`] with a temporary reader.
     pub async fn fetch(self: &Arc<Self>, request: FetchParams) -> FetchOutput {
         self.partition_reader().fetch(&request).await
     }
 }
 
 impl PartitionReader {
-    /// Sets whether a person only looks at the records. They then do not count as their topics' traffic.
+    /// Sets whether the reads only browse the records, as a person does. Such reads do not count as their topics'
+    /// traffic.
     #[must_use]
     pub fn browsing(self, is_browsing: bool) -> Self {
         Self {
@@ -59,7 +60,8 @@ impl PartitionReader {
         }
     }
 
-    /// For a client that skips markers and aborted batches itself, as Kafka's do. Others get neither.
+    /// Makes reads return markers and aborted batches, for a client that skips them itself, as Kafka clients do. By
+    /// default, reads return neither.
     #[must_use]
     pub fn with_markers(mut self) -> Self {
         self.view.gets_markers = true;
@@ -72,7 +74,7 @@ impl PartitionReader {
         self.view.hides_filler = hides_filler;
     }
 
-    /// Lets it read internal topics.
+    /// Lets the reader read internal topics.
     pub(crate) fn for_service(mut self) -> Self {
         self.handles.is_of_service = true;
         self
@@ -83,12 +85,14 @@ impl PartitionReader {
         self.view.isolation = isolation;
     }
 
-    /// Names the client's rack, or none if empty. The followers of a broker in that rack serve it too.
+    /// Sets the client's rack; an empty name means none. If this broker is in that rack, its follower replicas serve
+    /// the client too.
     pub fn set_rack(&mut self, rack: &str) {
         self.view.is_near = self.broker.is_in_rack(rack);
     }
 
-    /// Like [`PartitionReader::set_rack`]; a leader elsewhere also refers the client to a follower in that rack.
+    /// Like [`PartitionReader::set_rack`]. In addition, a leader outside that rack refers the client to a follower
+    /// inside it.
     pub fn refer_to_rack(&mut self, rack: &str) {
         self.set_rack(rack);
         match self.view.is_near || rack.is_empty() {
@@ -97,8 +101,9 @@ impl PartitionReader {
         }
     }
 
-    /// Reads records by offset; waits up to `wait_max` until there are `bytes_min` of them. An error of any
-    /// partition is answered at once. Between the high watermark and the log end there is nothing yet: no error.
+    /// Reads records by offset, and waits up to `wait_max` until there are `bytes_min` bytes. An error in any partition
+    /// ends the wait at once. An offset between the high watermark and the log end is not an error; it has no records
+    /// yet.
     pub async fn fetch(&mut self, request: &FetchParams) -> FetchOutput {
         self.fetch_for(request, None, FetchDelivery::InMemory).await
     }
@@ -110,8 +115,9 @@ impl PartitionReader {
             .await
     }
 
-    /// Like [`PartitionReader::fetch`], or with `sends_files` like [`PartitionReader::fetch_to_send`], for the followed
-    /// partitions that may have changed. Returns their keys in the order of the output. `limits` names no partitions.
+    /// Fetches the followed partitions that may have changed, and returns their keys in the order of the output. Reads
+    /// like [`PartitionReader::fetch`], or with `sends_files` like [`PartitionReader::fetch_to_send`].
+    /// `limits.partitions` must be empty.
     pub async fn fetch_followed(
         &mut self,
         limits: &FetchParams,
@@ -127,7 +133,8 @@ impl PartitionReader {
         (keys, output)
     }
 
-    /// As [`Broker::leadership`], without a look-up where a partition that was read before is led here.
+    /// Like [`Broker::leadership`], but skips the table lookup if this reader has cached the partition and this broker
+    /// leads it.
     pub fn leadership(
         &self,
         topic: &TopicName,
@@ -255,7 +262,8 @@ pub(super) fn is_cut_off(partition: &LocalPartition) -> bool {
     !group.is_confirmed() && !group.is_current_follower() && group.stopped().is_none()
 }
 
-/// Resolves as soon as there may be more than `read`: at once, where that came between the read and this call.
+/// Resolves as soon as a partition may have more than `read` holds. Resolves at once if a partition changed between the
+/// read and this call.
 async fn any_changes(found: &[FoundPartition], read: &ReadPass, is_near: bool) {
     let changed = Arc::<ChangedPartitions>::default();
     let partitions = found.iter().flatten().zip(read.partitions.iter().flatten());

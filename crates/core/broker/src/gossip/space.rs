@@ -1,5 +1,5 @@
-//! Exchanges disk headroom and the state of the queues' memory, so that a leader admits no more than its followers can
-//! store. A broker of an earlier version reports neither, and counts as having plenty.
+//! Gossips disk headroom and whether the queues' memory is full, so that a leader admits no more than its followers can
+//! store. A broker of an older version reports neither, and counts as having plenty.
 
 use std::cmp::min_by_key;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,15 +13,15 @@ use tokio::time::{Instant, sleep};
 
 use crate::Broker;
 
-/// More headroom is reported as this much, so that it causes no traffic and no checks.
+/// The most headroom that a broker reports. Above this, changes cause no gossip traffic, and leaders skip their checks.
 pub(crate) const PLENTY_BYTES: u64 = 1 << 30;
 const INTERVAL: Duration = Duration::from_millis(500);
-/// While a disk has less than plenty.
+/// The interval while any broker has less headroom than `PLENTY_BYTES`.
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
-/// How often the rest of the load is counted.
+/// How often the other fields of the load are recomputed.
 const LOAD_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a broker knows of the others' space, and what it reports of its own.
+/// What this broker knows of the other brokers' disks and memory, and whether its own queue memory is full.
 #[derive(Default)]
 pub(crate) struct ClusterSpace {
     /// Whether `peers.short` has an entry; read for every batch.
@@ -34,7 +34,8 @@ pub(crate) struct ClusterSpace {
 struct PeerSpace {
     short: BTreeMap<ReplicaId, (BrokerId, DiskHeadroom)>,
     unreachable: BTreeSet<ReplicaId>,
-    /// This broker's reserved bytes at about the time of the reports. Followers will take what it has reserved since.
+    /// This broker's total of reserved bytes at about the time of the reports. The followers must also store what it
+    /// has reserved since, so that amount is subtracted from their headroom.
     reserved_then: u64,
     memory_full: Option<BrokerId>,
 }
@@ -97,7 +98,7 @@ fn read_peers(broker: &Broker, reserved_then: u64) -> PeerSpace {
 }
 
 impl PeerSpace {
-    /// See [`Broker::short_follower`]. `spent` bytes of each report are taken already.
+    /// See [`Broker::short_follower`]. `spent` is how many bytes of each reported headroom are already used.
     fn obstacle(
         &self,
         voters: &BTreeSet<ReplicaId>,
@@ -113,7 +114,8 @@ impl PeerSpace {
         let stops = |headroom: &DiskHeadroom| match priority {
             _ if !has_quorum => true,
             SpacePriority::Producing => needs_all,
-            // Waiting protects nothing on a disk that takes no batch at all.
+            // A disk without headroom for `Moving` accepts no batch at all, so waiting for that follower protects
+            // nothing.
             SpacePriority::Forwarding => needs_all && headroom.of(SpacePriority::Moving) > 0,
             _ => false,
         };
@@ -123,8 +125,9 @@ impl PeerSpace {
 }
 
 impl Broker {
-    /// A follower whose disk keeps this leader from admitting `bytes`, and what it has left. A quorum must have the
-    /// space; with `needs_all`, messages and dead letters wait for every follower.
+    /// A follower whose disk is too full for this leader to admit `bytes`, and the bytes left there; `None` if the
+    /// write may proceed. A quorum must always have the space. With `needs_all`, messages and dead letters need it on
+    /// every follower.
     pub fn short_follower(
         &self,
         group: &GroupHandle,
@@ -137,12 +140,14 @@ impl Broker {
         }
         let (voters, reserved) = (group.members().voters, self.replication.reserved_total());
         let peers = self.space.peers.lock();
-        // A slow follower has not counted the older of the uncommitted entries either.
+        // A slow follower's report may not include even the older uncommitted entries, so count at least all of them as
+        // spent.
         let spent = (reserved.saturating_sub(peers.reserved_then)).max(group.uncommitted_bytes());
         peers.obstacle(&voters, (priority, bytes), spent, needs_all)
     }
 
-    /// Of this broker and those of `replicas`, the one where producers may write the least, and how many bytes.
+    /// The broker with the least headroom for producers, among this broker and those of `replicas`, and that headroom
+    /// in bytes.
     pub fn least_headroom(&self, replicas: &BTreeSet<ReplicaId>) -> (BrokerId, u64) {
         let own = self.replication.headroom().of(SpacePriority::Producing);
         let own = (self.settings.identity.broker, own);
@@ -160,7 +165,7 @@ impl Broker {
         left.fold(own, |a, b| min_by_key(a, b, |(_, bytes)| *bytes))
     }
 
-    /// Reports the memory of the waiting messages here, and whether it is over its budget.
+    /// Reports how much memory the waiting messages of queues take on this broker, and whether that exceeds the budget.
     pub fn report_queue_memory(&self, bytes: u64, is_full: bool) {
         let limit = self.settings.queue_memory_max;
         metrics::gauge!("strandline_queues_memory_bytes").set(bytes as f64);
@@ -168,7 +173,7 @@ impl Broker {
         self.space.is_memory_full.store(is_full, Ordering::Relaxed);
     }
 
-    /// A reachable broker whose waiting messages are over their budget, this one first.
+    /// A reachable broker whose waiting messages exceed their memory budget. Prefers this broker.
     pub fn queue_memory_full_at(&self) -> Option<BrokerId> {
         match self.space.is_memory_full.load(Ordering::Relaxed) {
             true => Some(self.settings.identity.broker),

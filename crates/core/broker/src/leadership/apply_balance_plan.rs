@@ -37,8 +37,8 @@ impl Broker {
         }
     }
 
-    /// Whether every replica is in sync. One that has not yet bootstrapped the group could not vote in it after the
-    /// change completes.
+    /// Whether every replica is in sync. A replica that has not yet bootstrapped the group could not vote in it after
+    /// the change completes.
     fn is_in_sync(&self, change: &PartitionReassignment) -> bool {
         let topic = self.state(|state| state.topic(change.topic).cloned());
         let group = GroupId::Log {

@@ -8,7 +8,7 @@ use model::ReplicaId;
 pub(super) struct LeadershipInputs {
     /// The replica that leads.
     pub(super) here: ReplicaId,
-    /// Whether its members are being changed.
+    /// Whether a move is changing the partition's replicas.
     pub(super) is_moving: bool,
     /// The assigned replicas; the first is the preferred leader.
     pub(super) replicas: Vec<ReplicaId>,
@@ -23,7 +23,8 @@ pub(super) fn preferred_target(facts: &LeadershipInputs) -> Option<ReplicaId> {
     could.then_some(preferred)
 }
 
-/// The eligible replica that was `given` the fewest leaderships; ties follow replica order.
+/// The eligible replica that has received the fewest leaderships so far, according to `given`. Ties follow the order of
+/// the replicas.
 pub(super) fn transfer_target(
     facts: &LeadershipInputs,
     given: &HashMap<ReplicaId, u64>,

@@ -1,4 +1,5 @@
-//! Finds the first record at a time or later: the log's index names the batch, the record is looked up in it.
+//! Finds the first record at or after a timestamp. The log's index finds the batch, and the batch is then scanned for
+//! the record.
 
 use std::sync::Arc;
 
@@ -15,13 +16,13 @@ use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{Broker, ListOffsetsError, PartitionError};
 
-/// How much is read at a time where the first batch does not hold the record.
+/// How many bytes are read at a time when more than one batch must be scanned.
 const CHUNK_BYTES: usize = 1 << 20;
 
 type TimestampLookup = Result<Option<FoundOffset>, ListOffsetsError>;
 
-/// The first committed record, at or above the log start, with the timestamp `wanted` or a later one. `None` stands for
-/// the largest timestamp there is.
+/// The first committed record, at or above the log start, with the timestamp `wanted` or a later one. If `wanted` is
+/// `None`, searches for the largest timestamp in the log.
 pub(super) async fn first_at(
     broker: &Broker,
     partition: Arc<LocalPartition>,
@@ -78,7 +79,8 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
     Ok(largest)
 }
 
-/// The header's timestamp may be that of a deleted record, so a batch that spans the log start is decoded.
+/// The largest timestamp among a batch's records at or above `log_start`. The header's maximum may belong to a deleted
+/// record, so a batch that spans the log start is decoded.
 fn largest_in_batch(batch: &Batch, log_start: Offset) -> Option<Timestamp> {
     if batch.header().base_offset() < log_start
         && let Ok(records) = Records::of(batch, DECOMPRESSED_BYTES_MAX)
@@ -100,7 +102,8 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
     };
     let mut log_start = partition.group.status().log_start;
     let mut from = base.max(log_start);
-    // One batch, as a rule. More only where the record in it was deleted, or its header lies about its times.
+    // The first batch usually holds the record. More must be read only if that record was deleted, or the batch's
+    // header misstates its timestamps.
     let mut bytes_max = 1;
     loop {
         let read = match partition
@@ -129,7 +132,7 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
 
 fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> TimestampLookup {
     while !run.is_empty() {
-        // What the log returns are whole batches, checked; anything else would be its bug.
+        // The log returns only whole, validated batches, so this fails only on a bug in the log.
         let Ok(batch) = Batch::split_off(&mut run) else {
             return Ok(None);
         };
@@ -152,7 +155,7 @@ fn first_in_batch(
 ) -> Result<Option<FoundOffset>, model::batch::RecordError> {
     let header = batch.header();
     if header.timestamp_type() == TimestampType::LogAppendTime {
-        // All of its records have the same.
+        // With log-append time, all records of a batch have the same timestamp.
         return Ok(Some(FoundOffset {
             offset: header.base_offset().max(log_start),
             timestamp: Some(header.max_timestamp()),

@@ -1,4 +1,4 @@
-//! The long runs of offsets without a record that searches have passed in a partition, so that each is read once.
+//! Caches the long ranges of offsets without a record that searches have crossed, so that each is read only once.
 
 use std::ops::Range;
 
@@ -7,15 +7,16 @@ use parking_lot::Mutex;
 
 const GAPS_MAX: usize = 16;
 
-/// For whom a gap holds. A later term may have another log, after an accepted loss.
+/// The isolation level and term for which a gap is valid. After an accepted loss, a later term may have a different
+/// log.
 pub(super) type GapScope = (Isolation, Term);
 
-/// The gap that was extended last comes last. Those of one scope do not touch.
+/// A partition's known gaps, with the most recently extended one last. Gaps of the same scope never touch or overlap.
 #[derive(Debug, Default)]
 pub(crate) struct KnownGaps(Mutex<Vec<(GapScope, Range<Offset>)>>);
 
 impl KnownGaps {
-    /// The end of the gap at `from`, or else `from`.
+    /// The end of the gap that contains `from`, or `from` itself if there is none.
     pub(super) fn skip(&self, scope: GapScope, from: Offset) -> Offset {
         let gaps = self.0.lock();
         let found = gaps

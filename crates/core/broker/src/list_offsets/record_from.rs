@@ -1,5 +1,5 @@
-//! Finds the first record at or after an offset, past markers, aborted batches and gaps. Decodes a batch's records only if
-//! some of its offsets have none.
+//! Finds the first record at or after an offset, skipping markers, aborted batches and gaps. Decodes a batch only if
+//! some of its offsets have no record.
 
 use std::sync::Arc;
 
@@ -18,16 +18,16 @@ use crate::{Broker, FetchError, PartitionError};
 /// How many batches a search looks at before it moves to a blocking thread. The first is usually the answer.
 const HOT_BATCHES_MAX: usize = 4;
 
-/// The limits of one search's reads there. One byte gives one batch.
+/// The byte limits of a search's successive reads on a blocking thread. A limit of one byte reads one batch.
 const READ_BYTES: [usize; 6] = [1, 1 << 10, 32 << 10, 1 << 20, 4 << 20, 16 << 20];
 
-/// A gap is remembered once a read of this size has not ended it.
+/// A gap is cached once a read with at least this limit has not reached its end.
 const LONG_GAP_BYTES: usize = 32 << 10;
 
 impl LocalPartition {
-    /// Passes the offsets without a record from `from` on, for about 20 MiB at most. Returns the offset that it has
-    /// reached, and the header of the batch there if that ended the search. The next search skips a long gap, even if this
-    /// one is cancelled.
+    /// Skips the offsets without a record from `start` on, reading about 20 MiB at most. Returns the offset reached
+    /// and, if a record is there, the header of its batch. Long gaps are cached as the search proceeds, so the next
+    /// search skips them even if this one is cancelled.
     #[boxed]
     pub async fn pass_gap(
         self: &Arc<Self>,
@@ -91,7 +91,8 @@ fn is_dense(header: &BatchHeader) -> bool {
     header.record_count() > header.last_offset_delta()
 }
 
-/// The first record from `from` on in the runs of a read, with its batch's header. One that cannot be decoded counts.
+/// The first record at or after `from` in the runs of a read, with its batch's header. A record that cannot be decoded
+/// counts as found.
 fn first_record(runs: Vec<Bytes>, from: Offset) -> Option<(Offset, BatchHeader)> {
     for mut run in runs {
         while let Ok(batch) = Batch::split_off(&mut run) {

@@ -1,4 +1,4 @@
-//! Empties brokers that are being decommissioned: the leader of the metadata moves some of their partitions at a time.
+//! Empties brokers that are being decommissioned. The metadata leader moves their partitions off in batches.
 
 use model::BrokerId;
 

@@ -1,5 +1,6 @@
-//! Gives the internal topics, and those that services have created for themselves, three replicas once the cluster has
-//! three brokers. Users never chose their replicas. The leader of the metadata proposes ordinary moves.
+//! Gives the internal topics, and the topics that services create for themselves, three replicas once the cluster has
+//! three brokers. This is automatic because no user chose their replication factor. The metadata leader proposes
+//! ordinary moves.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,25 +16,27 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const BROKERS_NEEDED: usize = REPLICATION_FACTOR_DEFAULT as usize;
 
-/// The topics that have had their replicas. An operator who lowers them prepares a decommission or an offline repair,
-/// which growth would undo. Every broker keeps this, since any may lead next.
+/// The topics that have already had three replicas. An operator who lowers their count is preparing a decommission or
+/// an offline repair, which adding replicas would undo. Every broker tracks this, since any of them may lead the
+/// metadata next.
 #[derive(Default)]
 struct GrownTopics {
     whole: BTreeSet<TopicId>,
-    /// These stay as they are until a broker joins.
+    /// The topics whose replica count an operator has lowered. They do not grow again until a broker joins.
     lowered: BTreeSet<TopicId>,
     brokers: usize,
 }
 
 impl GrownTopics {
-    /// Notes what a check sees, and returns the topics that must grow.
+    /// Records which topics have enough replicas (`whole`) and which do not (`few`), and returns those that must grow.
     fn check(
         &mut self,
         brokers: usize,
         whole: BTreeSet<TopicId>,
         few: BTreeSet<TopicId>,
     ) -> BTreeSet<TopicId> {
-        // A topic that was whole at the last check may have been lowered after the broker joined.
+        // When a broker joins, forget `lowered` but not `whole`: a topic that was whole at the last check may have been
+        // lowered after the broker joined.
         if brokers > std::mem::replace(&mut self.brokers, brokers) {
             self.lowered.clear();
         }
@@ -50,7 +53,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     while broker.pause(CHECK_INTERVAL).await {
         let brokers = broker.state(|state| state.staying_broker_count());
         if brokers < BROKERS_NEEDED {
-            // Whatever has few replicas will grow when a broker joins.
+            // Forget everything, so that every topic with too few replicas grows once there are enough brokers.
             grown = GrownTopics::default();
             continue;
         }
@@ -80,8 +83,8 @@ fn growing_topics(broker: &Broker) -> Vec<Arc<Topic>> {
     })
 }
 
-/// A partition without a leader may need an offline repair, which a move would prevent. A lost one must not hold up
-/// the others.
+/// Whether every partition of the topic has a leader or is lost. A partition without a leader may need an offline
+/// repair, which a move would prevent. A lost partition must not hold up the others.
 fn can_move(broker: &Broker, topic: &Topic) -> bool {
     let mut partitions = (0..).map(PartitionIndex::new).zip(topic.partitions());
     partitions.all(|(index, partition)| {
@@ -90,7 +93,7 @@ fn can_move(broker: &Broker, topic: &Topic) -> bool {
     })
 }
 
-/// Waits for three brokers that can take a replica now: a move to any other would block.
+/// Adds the replicas, but only if three brokers can take a replica now: a move to any other broker would block.
 async fn grow(broker: &Broker, topics: &[Arc<Topic>]) -> Result<(), ChangeError> {
     let away = broker.unreachable();
     let able = broker.state(|state| {

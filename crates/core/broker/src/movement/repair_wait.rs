@@ -1,5 +1,6 @@
-//! Keeps the replicas that a move removes while its leader is damaged. A replica with a damaged settled file counts as
-//! in sync, so the leaving ones may have the only good copy. Only an operator's offline repair gives the records up.
+//! Keeps a move from completing, and so from deleting the old replicas, while its leader has a damaged settled file.
+//! Such a replica still counts as in sync, so the leaving replicas may have the only good copy. Only an operator's
+//! offline repair gives the records up.
 
 use std::sync::Arc;
 
@@ -11,15 +12,15 @@ use tokio::time::Instant;
 use super::{MovingPartition, STEP_WAIT_MAX};
 use crate::Broker;
 
-/// What a leader remembers of one move.
+/// How far a leader has verified its settled files during one move.
 #[derive(Default)]
 pub(crate) struct RepairWait {
     epoch: u64,
-    /// The settled files below this offset are checked.
+    /// The settled files below this offset have been verified.
     verified_to: Offset,
 }
 
-/// Why a move whose members are as wanted must not end yet.
+/// Why a move must not complete yet, although the group already has its target members.
 pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option<String> {
     let files = moving.local.group.log().settled()?;
     let placed = moving.topic.partition(moving.index)?;
@@ -31,7 +32,7 @@ pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option
         .filter(|it| it.epoch == moving.epoch)
         .unwrap_or_default();
     wait.epoch = moving.epoch;
-    // A restart forgets damage, so the last copy is read once more.
+    // A restart forgets known damage. If this replica will be the only one, verify its files again first.
     let problem = if placed.replicas.len() == 1 && !wait.verify(files).await {
         "the last replica's settled files are being checked".to_owned()
     } else {
@@ -52,7 +53,8 @@ pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option
 }
 
 impl RepairWait {
-    /// Checks some more files, which record their damage. Returns whether none is left.
+    /// Verifies further settled files for about `STEP_WAIT_MAX`; the files record any damage themselves. Returns
+    /// whether all files are verified.
     async fn verify(&mut self, files: &Arc<SettledFiles>) -> bool {
         let (from, until) = (self.verified_to, Instant::now() + STEP_WAIT_MAX);
         for entry in files

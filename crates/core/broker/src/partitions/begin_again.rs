@@ -1,12 +1,13 @@
 //! Lets a lost partition of an internal topic begin again without records, since such a topic cannot be deleted.
 //!
 //! A lost partition is in a move that no leader can complete. Its first replica founds a new group alone, and then
-//! completes that move like any leader, so the metadata needs no command for this. Before that, every replica deletes
-//! its files, whose entries would conflict with the new ones, and every broker forgets the old group's gossip, whose
-//! higher term would hide the new leader. Each step may be repeated: a replica of a group that can elect a leader
-//! refuses all of them.
+//! completes that move like any leader, so no special metadata command is needed.
 //!
-//! A head is `u8 240`, then the call or its reply in postcard, by position.
+//! Before that, every replica deletes its files, whose entries would conflict with the new ones. Every broker also
+//! forgets the old group's gossip, whose higher term would hide the new leader. Each step is safe to repeat, because a
+//! replica refuses every step once its group can elect a leader.
+//!
+//! The head of a peer call is `u8 240`, then the call or its reply in postcard, which encodes fields by position.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -28,17 +29,18 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum BeginningStep {
-    /// Changes nothing.
+    /// Only checks that the partition is lost.
     Check,
     /// Deletes the replica's files, and forgets the gossip.
     Discard,
-    /// The same, and founds the new group.
+    /// Does what `Discard` does, and then founds the new group.
     Found,
 }
 
 impl Broker {
-    /// Lets the lost partitions of an internal topic (`None`: all of them) begin again without records, and returns
-    /// them. Returns none for any other topic. `validate_only` just lists them.
+    /// Lets the lost partitions of an internal topic begin again without records, and returns them. `only` selects one
+    /// partition. Returns an empty list for a topic that is not internal. With `validate_only`, only lists the
+    /// partitions.
     ///
     /// # Errors
     /// [`LogCallError::Unavailable`] unless every broker agrees. Safe to repeat.
@@ -83,7 +85,8 @@ impl Broker {
 
     async fn begin_again(&self, log: &LogAddress, founder: BrokerId) -> Result<(), LogCallError> {
         let brokers = self.cluster_members();
-        // A former leader gossips until its own discard, so the brokers before it must forget once more.
+        // Discard twice. A former leader keeps gossiping until its own discard, so the brokers that discarded before it
+        // must forget the gossip again.
         let steps = [
             BeginningStep::Check,
             BeginningStep::Discard,
@@ -135,7 +138,7 @@ pub(crate) fn register(starting: &mut StartingBroker) {
 struct BeginningService {
     broker: Weak<Broker>,
     runtime: Handle,
-    /// Keeps a step's check and its deletion together.
+    /// Serializes the steps, so that no other step runs between a step's check and its deletion.
     turn: Arc<Mutex<()>>,
 }
 
@@ -209,12 +212,13 @@ async fn take_step(broker: &Broker, log: &LogAddress, step: BeginningStep) -> Re
     Ok(())
 }
 
-/// Whether a quorum of the voters that this replica knows is on disks that still exist. The metadata shows a partition
-/// as lost until its move is recorded, which may be well after the group has got such voters.
+/// Whether a quorum of the voters that this replica knows is on disks that still exist. The metadata alone cannot tell:
+/// it shows a partition as lost until its move is recorded as complete, which may be long after the group has regained
+/// such a quorum.
 fn can_elect(broker: &Broker, group: &GroupHandle) -> bool {
     let voters = group.members().voters;
     let left = broker.brokers_of(&voters).len();
-    // During a change of the voters, the old ones need a quorum of their own.
+    // In joint consensus the old voters need a quorum of their own, so require that every voter still exists.
     match group.half_voters().is_empty() {
         true => left > voters.len() / 2,
         false => left == voters.len(),

@@ -14,7 +14,8 @@ use super::slot::{LocalReplicaState, PartitionSlot};
 use super::{OpenTopic, PartitionTable};
 use crate::{Broker, PartitionError};
 
-/// Starts the wait for readmission of a replica in doubt since run `since` of this directory.
+/// Starts the wait for a leader to readmit a replica in doubt. `since` is the run of the data directory in which the
+/// doubt arose.
 pub(super) fn await_readmission(
     broker: &Broker,
     topic: &OpenTopic,
@@ -26,7 +27,7 @@ pub(super) fn await_readmission(
     let replication = &broker.replication;
     let settings = log_settings(LogSettings::default(), topic.topic.config());
     let others = others(broker, id, partition);
-    // If it is already waiting, only a newly accepted loss has any effect.
+    // If the replica is already waiting, these calls only pass on a newly accepted loss.
     replication.readmit_log_group(id, partition, settings, others, (since, accepted));
     replication.accept_loss(id, partition, accepted);
 }
@@ -60,7 +61,7 @@ pub(super) async fn report(broker: &Broker, topics: &[Arc<OpenTopic>]) -> bool {
     }
 }
 
-/// The unreported changes, and the partitions that lost records.
+/// The new and ended doubts that the metadata lacks, and the partitions among them whose loss was accepted.
 fn unreported(
     broker: &Broker,
     topics: &[Arc<OpenTopic>],
@@ -104,13 +105,13 @@ fn unreported(
     (news, lost)
 }
 
-/// What is known of a replica here.
+/// Whether a local replica is in doubt.
 enum LocalDoubt {
-    /// It is in doubt since this run.
+    /// The replica has been in doubt since this run of the data directory.
     Doubt(u64),
-    /// It is open, in no doubt.
+    /// The replica is open, and so not in doubt.
     None,
-    /// It is not open yet, or not here.
+    /// The replica is not open, or is not on this broker.
     Unknown,
 }
 

@@ -1,7 +1,8 @@
 //! Returns free memory to the operating system: the allocator would keep it.
 //!
-//! Allocations wait meanwhile, so it is done only after most partitions have hibernated or a load has ended. A load is
-//! recognised by the process's CPU time, which covers every protocol and needs no counter on the path of a batch.
+//! Allocations block while memory is returned, so this happens only after most partitions have hibernated or a period
+//! of load has ended. Load is detected from the process's CPU time, which covers every protocol and needs no counter on
+//! the path of a batch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,20 +14,20 @@ use crate::Broker;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Fewer Raft instances than this are not worth it: they take about 150 KiB each.
+/// The fewest Raft instances whose hibernation is worth returning memory for. Each takes about 150 KiB.
 const FREED_MIN: usize = 128;
 
 /// An interval with less CPU time than this is quiet.
 const BUSY_MIN: Duration = Duration::from_millis(100);
 
-/// A load has ended after this many calm intervals in a row. By default its partitions have hibernated by then, except
-/// those in regular use.
+/// A period of load has ended after this many calm intervals in a row. With default settings its partitions have
+/// hibernated by then, except those in regular use.
 const CALM_INTERVALS: u32 = 6;
 
-/// Work that is too light to be seen as a load counts as one once it has taken this much CPU time.
+/// Work that is too light to make any interval busy counts as load once it has taken this much CPU time in total.
 const LIGHT_WORK_MAX: Duration = Duration::from_secs(10);
 
-/// The work since a load last ended.
+/// The CPU time used since the last period of load ended.
 #[derive(Default)]
 struct RecentWork {
     total: Duration,
@@ -35,7 +36,8 @@ struct RecentWork {
 }
 
 impl RecentWork {
-    /// Counts the CPU time of an interval. Returns true once for each load that has ended or fallen to a quarter.
+    /// Adds the CPU time of an interval. Returns true once for each period of load, when it has ended or fallen to a
+    /// quarter of its peak.
     fn has_ended_with(&mut self, used: Duration) -> bool {
         self.total += used;
         self.busiest_interval = used.max(self.busiest_interval);

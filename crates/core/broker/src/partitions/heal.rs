@@ -29,7 +29,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Repairs a partition in which damage was met, if others hold it too. Only a damaged segment stops it.
+/// Repairs a partition with known damage, if it has other replicas. A damaged segment stops the local replica for the
+/// repair; a damaged settled file is replaced while the replica runs.
 async fn heal_if_damaged(broker: &Broker, topic: &Arc<OpenTopic>, partition: &Arc<LocalPartition>) {
     if partition
         .group

@@ -18,11 +18,11 @@ use crate::{At, PartitionError};
 
 /// The local replica of a partition, once it is open.
 pub struct LocalPartition {
-    /// Its topic.
+    /// The partition's topic.
     pub topic: TopicName,
-    /// Its number in the topic.
+    /// The partition's index in the topic.
     pub partition: PartitionIndex,
-    /// Its Raft group, with the log.
+    /// The partition's Raft group, which holds its log.
     pub group: LogGroup,
     here: ReplicaId,
     names: ReplicaNames,
@@ -34,9 +34,9 @@ pub struct LocalPartition {
     pub(crate) gaps: KnownGaps,
     /// Whether an append may be acknowledged before it is synced.
     is_page_cache: AtomicBool,
-    /// How many elections were counted.
+    /// How many of the group's elections the metric of leader changes already includes.
     elections: AtomicU64,
-    /// What blocks its move, for display.
+    /// What blocks the partition's move, for display.
     moving_problem: Mutex<Option<String>>,
     pub(crate) repair_wait: Mutex<Option<Box<RepairWait>>>,
 }
@@ -80,10 +80,10 @@ impl LocalPartition {
         }
     }
 
-    /// Puts a topic's configs into force.
+    /// Applies a topic's configs to the log.
     pub(crate) fn configure(&self, config: &TopicConfig) {
-        // The weaker promise is made known first and taken back last, so that no append is reported as safer
-        // than it is.
+        // Set the flag before the log switches to `page-cache`, and clear it after the log switches back, so that no
+        // append is reported as more durable than it is.
         if config.durability == Durability::PageCache {
             self.is_page_cache.store(true, Ordering::Release);
         }
@@ -96,7 +96,7 @@ impl LocalPartition {
         }
     }
 
-    /// Whether this replica may answer clients.
+    /// Checks that this replica leads and may answer clients.
     pub fn check_serves(&self) -> Result<(), PartitionError> {
         if self.group.serves() {
             return Ok(());
@@ -115,7 +115,7 @@ impl LocalPartition {
         self.kept_up.load(Ordering::Relaxed)
     }
 
-    /// The group's status, where this replica may answer clients.
+    /// The group's status, or an error unless this replica may answer clients.
     pub(crate) fn serving(&self) -> Result<GroupStatus, PartitionError> {
         self.check_serves()?;
         Ok(self.group.status())
@@ -166,7 +166,7 @@ impl LocalPartition {
         }
     }
 
-    /// Counts the elections that were not counted yet.
+    /// Adds to `counter` the elections that it does not include yet. `seen` is the group's total.
     pub(crate) fn count_elections(&self, seen: u64, counter: &Counter) {
         let counted = self.elections.fetch_max(seen, Ordering::Relaxed);
         counter.increment(seen.saturating_sub(counted));
@@ -188,7 +188,7 @@ impl fmt::Debug for LocalPartition {
     }
 }
 
-/// What a topic's configs mean for its logs; what they do not say stays as it is.
+/// Overrides the log settings that a topic's configs determine, and keeps the rest of `current`.
 pub(crate) fn log_settings(current: LogSettings, config: &TopicConfig) -> LogSettings {
     LogSettings {
         segment_bytes: config.segment_bytes,

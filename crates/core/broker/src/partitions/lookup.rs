@@ -38,7 +38,7 @@ impl Located {
 }
 
 impl PartitionTable {
-    /// The partition as the table has it now.
+    /// Looks up a partition in the current table, without waiting.
     pub(crate) fn find(
         &self,
         name: &TopicName,
@@ -63,7 +63,8 @@ impl PartitionTable {
 }
 
 impl Broker {
-    /// The partition, if need be after the table has caught up with the cluster's state.
+    /// Looks up a partition that is open here. If the table lacks it, first waits for the table to catch up with the
+    /// metadata.
     pub async fn locate(
         &self,
         name: &TopicName,
@@ -77,7 +78,7 @@ impl Broker {
                 {
                     *leader = leader.or_else(|| self.leader_of(name, partition));
                 }
-                // Another replica may serve all the same.
+                // The local replica is in doubt, but another replica may lead. If so, send the client there.
                 if matches!(error, PartitionError::InDoubt { .. })
                     && let Some(leader) = self.leader_of(name, partition)
                     && leader != self.settings.identity.broker
@@ -118,7 +119,7 @@ impl Broker {
         self.partitions.find(name, partition)
     }
 
-    /// Waits (bounded) until everything applied by now shows in the table.
+    /// Waits up to `OPENING_WAIT_MAX` until the table reflects all metadata commands that are applied now.
     #[boxed]
     pub(crate) async fn caught_up(&self) {
         let applied = *self.metadata.applied().borrow();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{BrokerId, ReplicaId};
 use parking_lot::RwLock;
 
-/// Updated by the reconciler.
+/// The broker id of each replica id, readable without the metadata's lock. The reconciler updates it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReplicaNames(Arc<RwLock<HashMap<ReplicaId, BrokerId>>>);
 

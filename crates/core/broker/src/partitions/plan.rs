@@ -1,4 +1,4 @@
-//! What must be opened, closed and configured to get from one table to the next. Pure.
+//! Plans which partitions to open, close and configure to get from one topic table to the next. Pure.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use model::{PartitionIndex, ReplicaId, TopicId};
 
 use super::{OpenTopic, PartitionSlot, TopicMap};
 
-/// The next table, and what to do.
+/// The next topic table, and the actions that it requires.
 #[derive(Debug, Default)]
 pub(crate) struct ReconcilePlan {
     pub(crate) topics: TopicMap,
@@ -60,7 +60,7 @@ pub(crate) fn plan(current: &TopicMap, wanted: Vec<Arc<Topic>>, here: ReplicaId)
     plan
 }
 
-/// The partitions of a topic that this replica belongs to.
+/// The partitions of a topic that have a replica on this broker.
 pub(crate) fn local_partitions(
     topic: &Topic,
     here: ReplicaId,

@@ -1,9 +1,10 @@
 //! The loop that opens, closes and configures partitions to match the metadata. It compares states, so it cannot miss
 //! an event. After a command it compares only the topics that have changed, unless the last pass left something to do.
 //!
-//! **Until this start is registered** the metadata may be older than this directory, because committed entries are
-//! applied only once a leader confirms them. Until then the loop opens only groups that have files, bootstraps none and
-//! deletes nothing: a group bootstrapped again would vote without the state that was deliberately deleted.
+//! **Until this broker has registered its start**, the metadata may be older than the data directory, because committed
+//! entries are applied only once a leader confirms them. During that time the loop opens only groups that have files,
+//! bootstraps none and deletes nothing. A group that was bootstrapped again would vote without the state that was
+//! deliberately deleted.
 
 mod delete;
 mod open;
@@ -24,7 +25,7 @@ pub(super) use open::open_without_files;
 use open::to_open;
 use pace::open_all;
 
-/// How soon what failed is tried again.
+/// The delay before a pass that left work undone is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The state of the loop; one per broker.
@@ -36,7 +37,7 @@ pub(crate) struct Reconciler {
     stored: BTreeSet<(TopicId, PartitionIndex)>,
     /// Whether `find_leftovers` has run.
     leftovers_found: bool,
-    /// Whether the table matches the metadata, but for the topics that have changed since the last pass.
+    /// Whether the table matches the metadata, except for the topics that have changed since the last pass.
     is_current: bool,
 }
 
@@ -50,7 +51,7 @@ impl Reconciler {
         })
     }
 
-    /// Acts upon the state until the broker stops.
+    /// Runs a pass whenever the metadata changes or a retry is due, until shutdown.
     pub(crate) async fn run(mut self, broker: Arc<Broker>) {
         let mut applied = broker.metadata.applied();
         let mut registered = broker.registered.subscribe();
@@ -114,7 +115,8 @@ impl Reconciler {
         }
         self.doomed.extend(plan.close);
         self.spare_returned(broker, &local).await;
-        // What was created while this broker was down has its leaders, and must not delay the start.
+        // Pace the opens only after the first pass of a registered broker. Partitions that were created while this
+        // broker was down already have leaders, and must not delay its start.
         let is_paced = self.leftovers_found;
         if is_registered {
             self.find_leftovers(&local);

@@ -11,7 +11,7 @@ use crate::PartitionError;
 pub(crate) enum PartitionSlot {
     /// This broker holds a replica.
     Local(RwLock<LocalReplicaState>),
-    /// Only other brokers do.
+    /// Only other brokers hold replicas.
     Elsewhere,
 }
 
@@ -22,7 +22,7 @@ pub(crate) enum LocalReplicaState {
     Open(Arc<LocalPartition>),
     Failed {
         error: PartitionError,
-        /// Whether it may be opened without a restart.
+        /// Whether the reconciler should try to open the replica again. Otherwise that takes a restart.
         is_retryable: bool,
     },
 }
@@ -60,12 +60,12 @@ impl PartitionSlot {
         }
     }
 
-    /// Whether it could not be opened.
+    /// Whether the local replica could not be opened.
     pub(crate) fn has_failed(&self) -> bool {
         matches!(self.local(), Some(LocalReplicaState::Failed { .. }))
     }
 
-    /// Whether it should be opened (again).
+    /// Whether the reconciler should try to open the local replica, for the first time or again.
     pub(crate) fn wants_opening(&self) -> bool {
         matches!(
             self.local(),

@@ -13,7 +13,7 @@ use crate::partitions::Located;
 use crate::topics::BROKERS_WAIT_MAX;
 use crate::{Broker, Caller, ChangeError, MissingTopicError, PartitionError, ProduceBatchError};
 
-/// The client whose right and quota an automatic creation needs.
+/// The client that causes an automatic creation. It needs the right to create the topic, and its quota is charged.
 #[derive(Clone, Copy)]
 pub(super) struct TopicCreator<'a> {
     pub(super) caller: &'a Caller,
@@ -21,11 +21,11 @@ pub(super) struct TopicCreator<'a> {
 }
 
 impl Broker {
-    /// How many partitions a topic has that is about to be produced to. A missing one is created if the settings, the
-    /// caller's rights and its quota allow that.
+    /// The partition count of a topic that a client is about to produce to. A missing topic is created if the settings,
+    /// the caller's rights and its quota allow that.
     ///
     /// # Errors
-    /// [`MissingTopicError`]: there is none, and none was created.
+    /// [`MissingTopicError`] if the topic does not exist and was not created.
     pub async fn partitions_for_producer(
         &self,
         topic: &TopicName,
@@ -49,7 +49,7 @@ impl Broker {
         created.ok_or(MissingTopicError::Unknown { topic })
     }
 
-    /// The open partition; its topic is created where it is missing and that is allowed.
+    /// Looks up an open partition. Creates a missing topic first, if that is allowed.
     pub(super) async fn locate_or_create(
         &self,
         topic: &TopicName,
@@ -102,7 +102,7 @@ impl Broker {
             placement: None,
             configs: BTreeMap::new(),
         };
-        // Charged first: the client may disconnect while the proposal goes on.
+        // Charge the quota first: the client may disconnect while the proposal continues.
         charge(wanted.partitions);
         let proposed = self.propose_topic(&wanted, deadline).await;
         if let (Some(by), Ok(_) | Err(ChangeError::OutcomeUnknown)) = (creator, &proposed) {

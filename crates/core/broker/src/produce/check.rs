@@ -9,15 +9,15 @@ use replication::process::blocking;
 
 use crate::{Broker, PartitionError, ProduceBatchError};
 
-/// What the check has found of a valid batch.
+/// What validation has determined about a batch.
 pub(super) struct CheckedBatch {
-    /// The timestamp that it was given, with log-append time.
+    /// The timestamp that the batch was given, if the topic uses log-append time.
     pub(super) append_time: Option<Timestamp>,
-    /// The least priority that it has on a filling disk.
+    /// The lowest priority with which the batch is written when the disk is nearly full.
     pub(super) priority: SpacePriority,
 }
 
-/// Validates a batch. With log-append time, stamps it.
+/// Validates a batch, and sets its timestamp if the topic uses log-append time.
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
@@ -41,7 +41,8 @@ pub(super) async fn check(
         if let Some(position) = survey.first_keyless.filter(|_| config.cleanup.compact) {
             return Err(invalid(InvalidBatch::MissingKey { position }));
         }
-        // Only tombstones free a disk that live keys have filled. This priority leaves the cleaner its space.
+        // Only tombstones can free a disk that live keys have filled, so they get more space than other records. This
+        // priority still leaves the cleaner the space that it needs.
         if config.cleanup.compact && survey.has_only_tombstones {
             priority = SpacePriority::Forwarding;
         }

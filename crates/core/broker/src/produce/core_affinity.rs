@@ -1,4 +1,4 @@
-//! The core that most of a session's batches go to.
+//! Finds the home core of the partitions that most of a session's batches go to.
 
 use tokio::runtime::Handle;
 
@@ -13,7 +13,7 @@ pub(super) struct CoreAffinity {
 }
 
 impl CoreAffinity {
-    /// Counts a batch for a partition that lives there.
+    /// Counts a batch for a partition whose home is `core`.
     pub(super) fn count(&mut self, core: &Handle) {
         match &self.core {
             Some(home) if home.id() == core.id() => self.lead = (self.lead + 1).min(2 * LEAD_MIN),
@@ -25,7 +25,7 @@ impl CoreAffinity {
         }
     }
 
-    /// The core, once that is clear.
+    /// The leading core, once its lead is at least `LEAD_MIN`.
     pub(super) fn core(&self) -> Option<&Handle> {
         self.core.as_ref().filter(|_| self.lead >= LEAD_MIN)
     }

@@ -25,7 +25,7 @@ impl LastTopic {
         }
     }
 
-    /// A partition of that topic, if it is open here.
+    /// A partition of the cached topic, if that topic is `name` and the partition is open here.
     pub(super) fn find(&mut self, name: &TopicName, partition: PartitionIndex) -> Option<Located> {
         // An error means that the broker was dropped.
         if self.tables.has_changed().unwrap_or(true) {
@@ -38,7 +38,7 @@ impl LastTopic {
             .locate(partition)
     }
 
-    /// The partition that a batch goes to; its topic is created where it is missing and that is allowed.
+    /// Looks up the partition that a batch goes to. Creates a missing topic first, if that is allowed.
     pub(super) async fn locate(
         &mut self,
         broker: &Broker,

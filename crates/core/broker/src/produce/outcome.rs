@@ -14,7 +14,7 @@ pub(super) fn result_of(
     outcome: ProduceOutcome,
 ) -> Result<CommittedBatch, At<ProduceBatchError>> {
     let partition = &*proposed.partition;
-    // The weaker of what was promised at the two moments: the config may have changed in between.
+    // The config may have changed since the proposal, so report the weaker of the durability then and now.
     let durability = weaker(proposed.durability, partition.durability());
     let produced = |base_offset, records, duplicate| CommittedBatch {
         base_offset,

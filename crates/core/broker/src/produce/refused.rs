@@ -1,9 +1,10 @@
 //! After an idempotent producer's batch is refused, its later batches are refused too, for 10 s or until it resends
 //! that batch.
 //!
-//! Its batches are in flight together. If the cause clears and a later batch is appended, the sequence has a gap: the
-//! refused batch is then out of order, the client resends all batches under a new epoch, and records are duplicated.
-//! The log alone cannot detect this, because it accepts any sequence number from an unknown producer.
+//! A producer has several batches in flight together. If the cause of the refusal clears and a later batch is appended,
+//! the sequence has a gap. The refused batch is then out of order, the client resends all batches under a new epoch,
+//! and records are duplicated. The log alone cannot detect this, because it accepts any sequence number from an unknown
+//! producer.
 //!
 //! Not covered, and left to the log's own sequence check:
 //! - batches that had passed [`RecentRefusals::check`] when the one before them was refused;
@@ -25,14 +26,14 @@ use crate::{PartitionError, ProduceBatchError};
 /// At this many refusals the map is cleared, leaving only the log's check.
 const REFUSALS_MAX: usize = 10_000;
 
-/// How long a refusal applies. A later batch was not in flight with the refused one: the client skipped that or sent it
-/// elsewhere.
+/// How long a refusal applies. A batch that arrives later than this was not in flight with the refused one, so the
+/// client has skipped the refused batch or sent it to another broker.
 const REFUSAL_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// Sequence numbers wrap: a larger distance means an earlier batch.
+/// Sequence numbers wrap around, so a batch that seems this far ahead or more is really an earlier one.
 const AHEAD_MAX: i32 = 1 << 30;
 
-/// The scope of a sequence.
+/// Identifies a sequence: each producer has one per partition.
 type SequenceKey = (TopicName, PartitionIndex, ProducerId);
 
 /// The sequence numbers of one batch.
@@ -41,27 +42,27 @@ pub(super) struct BatchSequence {
     series: SequenceKey,
     epoch: i16,
     first: i32,
-    /// That of the batch after it.
+    /// The first sequence number of the following batch.
     next: i32,
 }
 
 #[derive(Debug)]
 struct BatchRefusal {
-    /// When the first batch was refused; those refused alike do not renew it.
+    /// When the first batch was refused. Refusing the batches behind it does not renew this time.
     at: Instant,
     epoch: i16,
-    /// The sequence number after the last batch that was refused, alike or not.
+    /// The sequence number after the last refused batch, including those refused only for following the first.
     next: i32,
-    /// What the batches after the first one get.
+    /// The error for the batches that follow the first refused one.
     error: ProduceBatchError,
 }
 
-/// The last refusal of each series.
+/// The last refusal of each producer in each partition.
 #[derive(Debug, Default)]
 pub(super) struct RecentRefusals(HashMap<SequenceKey, BatchRefusal>);
 
 impl BatchSequence {
-    /// Those of a batch with this header; `None` where it has none.
+    /// The sequence numbers in a batch's header; `None` unless its producer is idempotent.
     pub(super) fn of(to: &Destination<'_>, header: &BatchHeader) -> Option<Self> {
         let stamp = header.producer()?;
         let records = header.last_offset_delta().max(0).wrapping_add(1);
@@ -99,8 +100,8 @@ impl RecentRefusals {
 
     /// Refuses a batch that follows a refused one. An earlier sequence number means that the client is retrying.
     ///
-    /// Returns the numbers of a batch that passes. Those of a refused one are dropped: if recorded again, the refusal
-    /// would never expire.
+    /// Returns the sequence numbers of a batch that passes. It consumes those of a refused batch, so that the caller
+    /// cannot record them again, which would keep the refusal from ever expiring.
     pub(super) fn check(
         &mut self,
         batch: BatchSequence,

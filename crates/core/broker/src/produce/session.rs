@@ -1,4 +1,4 @@
-//! One session: a gRPC stream or call, or a Kafka connection.
+//! The produce session, which submits the batches of one gRPC stream or call, or of one Kafka connection.
 
 use std::sync::Arc;
 
@@ -20,11 +20,12 @@ use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
 use crate::{At, Broker, Caller, PartitionError, ProduceBatchError};
 
-/// tokio has a task yield after 128 units. Pipelined requests share their partitions' rounds only until then.
+/// How many batches use up one unit of tokio's cooperative budget. A task must yield after 128 units, and the batches
+/// of pipelined requests are written to their partitions together only up to that point.
 const BATCHES_PER_BUDGET_UNIT: u64 = 8;
 
-/// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still
-/// answered.
+/// Submits batches, each with a label that the caller chooses. Dropping it ends the session; batches that were already
+/// submitted still get their results.
 pub struct ProduceSession<L = u64> {
     broker: Arc<Broker>,
     caller: Option<Caller>,
@@ -32,9 +33,9 @@ pub struct ProduceSession<L = u64> {
     last_topic: LastTopic,
     home: CoreAffinity,
     submitted: u64,
-    /// Whether it may write to internal topics.
+    /// Whether the session may write to internal topics.
     pub(crate) is_of_service: bool,
-    /// Whether `producers_max` leaves its producers alone.
+    /// Whether the session's producers are exempt from `producers_max`.
     is_of_broker: bool,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
@@ -85,22 +86,24 @@ impl<L: Send + 'static> ProduceSession<L> {
         client_id.clone_into(&mut self.client_id);
     }
 
-    /// Lets the following batches use disk space that is kept from producers.
+    /// Sets the priority of the following batches. A higher priority may use disk space that ordinary producers may
+    /// not.
     pub fn set_priority(&mut self, priority: SpacePriority) {
         self.priority = priority;
     }
 
-    /// Admits the following batches' producers beyond `producers_max`. The broker's own are few, and clients that have used
-    /// up the limit must not stop queues and transforms.
+    /// Exempts the producers of the following batches from `producers_max`. The broker has few producers of its own,
+    /// and clients that have used up the limit must not stop queues and transforms.
     pub fn set_of_broker(&mut self) {
         self.is_of_broker = true;
     }
 
-    /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
-    /// a batch with [`Acks::None`] has one only if it is refused.
+    /// Submits a batch as it came from the client. Its result, success or error, arrives in [`ProduceResults`] with
+    /// `tag`. A batch with [`Acks::None`] has a result only if it is refused.
     ///
-    /// Waits until a missing topic is created, while this broker takes the partition over, while too many bytes are in
-    /// flight, and while `produce_session_batches_max` results are not taken: take them meanwhile.
+    /// Waits while a missing topic is created, while this broker takes over the partition, and while too many bytes are
+    /// in flight. Also waits while `produce_session_batches_max` results have not been taken, so the caller must take
+    /// results concurrently.
     pub async fn submit(
         &mut self,
         topic: &TopicName,
@@ -166,7 +169,8 @@ impl<L: Send + 'static> ProduceSession<L> {
         }
     }
 
-    /// Whether this broker certainly leads a partition of the topic that the last batch went to.
+    /// Whether this broker leads the partition with a valid lease. Checks only the topic of the last batch, and returns
+    /// false for any other.
     pub fn leads(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let found = self.last_topic.find(topic, partition);
         found.is_some_and(|found| {
@@ -175,8 +179,8 @@ impl<L: Send + 'static> ProduceSession<L> {
         })
     }
 
-    /// The runtime that most batches go to, once that is clear: submitted from there, they need not wake another
-    /// thread.
+    /// The runtime of the partitions that most batches go to, once there is a clear majority. A batch that is submitted
+    /// on that runtime need not wake another thread.
     pub fn home(&self) -> Option<&Handle> {
         self.home.core()
     }
@@ -192,7 +196,8 @@ impl<L: Send + 'static> ProduceSession<L> {
 struct SubmissionGuard<'a, L> {
     slots: &'a ResultSlots<L>,
     position: SlotPosition,
-    /// Set once the batch may be written.
+    /// Set just before the proposal. From then on the batch may be written, so a cancellation leaves its outcome
+    /// unknown.
     partition: Option<Arc<LocalPartition>>,
     is_of_broker: bool,
     is_over: bool,
@@ -247,7 +252,7 @@ impl<L> SubmissionGuard<'_, L> {
         let proposed = Proposed {
             records: u32::try_from(batch.header().record_count()).unwrap_or(0),
             bytes,
-            // A config that has changed a moment ago is not in force before the partition says so.
+            // The partition may not have applied a recent config change yet, so take the weaker of the two.
             durability: weaker(config.durability, partition.durability()),
             append_time: checked.append_time,
             partition: partition.clone(),
@@ -286,7 +291,7 @@ impl<L> Drop for ProduceSession<L> {
 }
 
 impl<L> OwnSlot<L> {
-    /// Answers the batch: its result is this label.
+    /// Completes the slot. Its result has the label `tag` and no outcome.
     pub fn answer(self, tag: L) {
         self.slots.answered(self.position, Some(tag));
     }
@@ -299,19 +304,19 @@ impl<L> Drop for OwnSlot<L> {
 }
 
 impl<L> ProduceResults<L> {
-    /// Waits for the next result and appends it and all consecutive ready ones. False once the session has ended and
-    /// every result was taken.
+    /// Waits for the next result, and appends it to `results` with all ready results that directly follow it. Returns
+    /// false once the session has ended and every result was taken.
     pub async fn next_ready(&mut self, results: &mut Vec<ProduceResult<L>>) -> bool {
         self.next_up_to(usize::MAX, results).await
     }
 
-    /// As [`ProduceResults::next_ready`], but not more than `most` of them.
+    /// Like [`ProduceResults::next_ready`], but takes at most `most` results.
     pub async fn next_up_to(&mut self, most: usize, results: &mut Vec<ProduceResult<L>>) -> bool {
         self.slots.take(results, most).await
     }
 
-    /// Waits until the next `count` batches, all submitted already, have their results. Wakes less often than taking them
-    /// as they come.
+    /// Waits until the next `count` batches, which must already be submitted, have their results. This wakes the task
+    /// less often than taking each result as it arrives.
     pub async fn await_next(&mut self, count: usize) {
         self.slots.await_first(count).await;
     }

@@ -1,5 +1,5 @@
-//! The result slots of one session. Outcomes come in any order, from any thread; results leave in the order of
-//! submission, all that are ready at once.
+//! The result slots of one produce session. Outcomes arrive in any order and from any thread. Results are taken in
+//! submission order, as many at a time as are ready.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -32,19 +32,19 @@ impl SlotPosition {
     }
 }
 
-/// What is known of a batch that was proposed.
+/// What a slot keeps about a batch between its proposal and its outcome.
 #[derive(Debug)]
 pub(super) struct Proposed {
     pub(super) partition: Arc<LocalPartition>,
     pub(super) records: u32,
     pub(super) bytes: u64,
-    /// What the topic promised when it was proposed.
+    /// The topic's durability at the time of the proposal.
     pub(super) durability: Durability,
     /// The log-append time, if the topic uses it.
     pub(super) append_time: Option<Timestamp>,
-    /// When it was proposed.
+    /// When the batch was proposed.
     pub(super) at: Instant,
-    /// Its share of the broker's memory, given back with the outcome.
+    /// The batch's share of the broker's produce budget, released when the outcome arrives.
     pub(super) _memory: ByteShare,
 }
 
@@ -55,7 +55,7 @@ enum ResultSlotState {
     /// Not proposed yet.
     Submitted,
     Proposed(Proposed),
-    /// `None`: the caller has answered it.
+    /// Holds `None` if the caller has answered the batch itself.
     Done(Option<BatchOutcome>),
 }
 
@@ -64,7 +64,7 @@ struct ResultSlot<L> {
     acks: Acks,
     /// The batch's sequence numbers, if it has any and its own refusal must be recorded.
     numbered: Option<BatchSequence>,
-    /// When it was submitted.
+    /// When the batch was submitted.
     since: Instant,
     state: ResultSlotState,
 }
@@ -73,23 +73,23 @@ struct SlotQueue<L> {
     /// The position of the first slot.
     first: u64,
     slots: VecDeque<ResultSlot<L>>,
-    /// Proposed batches whose slots were given up: they hold their memory until Raft answers.
+    /// Proposed batches whose slots were given up, by position. They hold their memory until Raft answers.
     given_up: HashMap<u64, Proposed>,
     refused: RecentRefusals,
-    /// The only slot whose outcome wakes the taker; `None` for the first.
+    /// The only slot whose outcome wakes the task that takes results; `None` means the first slot.
     awaited: Option<SlotPosition>,
-    /// Nothing more will be submitted.
+    /// Whether the session has ended, so that nothing more will be submitted.
     has_ended: bool,
-    /// Results are taken no longer.
+    /// Whether the receiver of the results was dropped.
     is_abandoned: bool,
 }
 
 /// The slots of one session.
 pub(super) struct ResultSlots<L> {
     queue: Mutex<SlotQueue<L>>,
-    /// The first or the awaited slot is done, or there will be no more.
+    /// Notified when the first or the awaited slot is done, or the session has ended.
     ready: Notify,
-    /// Results are taken no longer.
+    /// Notified when the receiver of the results is dropped.
     abandoned: Notify,
     free: Semaphore,
     meters: Arc<BrokerMeters>,
@@ -160,7 +160,7 @@ impl<L> ResultSlots<L> {
         Ok(())
     }
 
-    /// Records a batch's result. The first one wins.
+    /// Records a batch's result, unless its slot is already done.
     pub(super) fn finish(&self, at: SlotPosition, result: BatchOutcome) {
         self.settle(at, |_| Some(result));
     }
@@ -218,7 +218,8 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    /// Waits until the first `count` slots are done. Outcomes come mostly in order, so this waits for the last open one.
+    /// Waits until the first `count` slots are done. Outcomes arrive mostly in order, so this sleeps until the last
+    /// unfinished slot is done and then checks again.
     pub(super) async fn await_first(&self, count: usize) {
         loop {
             {
@@ -235,8 +236,8 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    /// Moves the results that are ready to `results`, up to the first that is not, or to `most`. False once there will
-    /// be none.
+    /// Waits for the first slot, then moves up to `most` consecutive ready results to `results`. Returns false once
+    /// there will be no more results.
     pub(super) async fn take(&self, results: &mut Vec<ProduceResult<L>>, most: usize) -> bool {
         loop {
             {
@@ -257,7 +258,7 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    /// Gives up that many slots, or all there are: a batch that is not done has no outcome.
+    /// Takes up to `slots` slots without waiting. The result of an unfinished batch has no outcome.
     pub(super) fn give_up(&self, results: &mut Vec<ProduceResult<L>>, slots: usize) {
         let queue = &mut *self.queue.lock();
         for _ in 0..slots.min(queue.slots.len()) {
@@ -290,8 +291,8 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    /// Drops leading results that no caller will take. A client that wants no acknowledgements may never read, so its
-    /// refusals go once the slots run out.
+    /// Drops the results at the front that no caller will take. A client that wants no acknowledgements may never read,
+    /// so even its refusals are dropped once no slot is free.
     fn drop_unwanted(&self, queue: &mut SlotQueue<L>) {
         let waits = |slot: &ResultSlot<L>| {
             slot.acks == Acks::Quorum || (slot.is_refused() && self.free.available_permits() > 0)
@@ -311,13 +312,13 @@ impl<L> ResultSlots<L> {
         Some(popped)
     }
 
-    /// Says that nothing more will be submitted.
+    /// Records that nothing more will be submitted.
     pub(super) fn end(&self) {
         self.queue.lock().has_ended = true;
         self.ready.notify_one();
     }
 
-    /// Says that results are taken no longer.
+    /// Records that the receiver of the results was dropped.
     pub(super) fn abandon(&self) {
         let queue = &mut *self.queue.lock();
         queue.is_abandoned = true;
@@ -325,7 +326,7 @@ impl<L> ResultSlots<L> {
         self.abandoned.notify_waiters();
     }
 
-    /// Waits until results are taken no longer.
+    /// Waits until the receiver of the results is dropped.
     pub(super) async fn abandoned(&self) {
         let abandoned = self.abandoned.notified();
         if !self.queue.lock().is_abandoned {

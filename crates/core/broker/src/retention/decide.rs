@@ -1,9 +1,9 @@
 //! Decides retention for one partition. Pure.
 //!
-//! A segment's age counts from the arrival of its last record at this replica, whatever the records' timestamps: old
-//! ones must not delete what was just acknowledged, and future ones must not pin a segment. Only whole, committed
-//! segments are deleted, oldest first. The active segment is sealed when it is due to roll, or when only that keeps its
-//! records from being deleted.
+//! A segment's age counts from the arrival of its last record at this replica, whatever the records' timestamps say.
+//! Old timestamps must not delete what was just acknowledged, and future ones must not pin a segment. Only whole,
+//! committed segments are deleted, oldest first. The active segment is sealed when it is due to roll, or when its
+//! records could be deleted if it were sealed.
 
 use metadata::TopicConfig;
 use model::{Offset, Timestamp};
@@ -14,7 +14,7 @@ pub(super) struct RetentionInputs {
     pub(super) log_start: Offset,
     pub(super) high_watermark: Offset,
     pub(super) now: Timestamp,
-    /// Whether a window has written commands into the partition.
+    /// Whether the log holds commands of a window, which is a queue over this topic's records.
     pub(super) has_commands: bool,
 }
 
@@ -22,11 +22,11 @@ pub(super) struct RetentionInputs {
 pub(super) struct RetentionDecision {
     /// The new log start; unchanged if nothing is deleted.
     pub(super) log_start: Offset,
-    /// Whether the last segment is to be sealed first; then decide again.
+    /// Whether the caller must seal the last segment and then decide again.
     pub(super) roll: bool,
 }
 
-/// Decides on a log with these segments, ascending.
+/// Decides retention for a log with these segments, which are in ascending order.
 pub(super) fn decide(
     segments: &[SegmentInfo],
     config: &TopicConfig,
@@ -41,9 +41,10 @@ pub(super) fn decide(
     if !config.cleanup.delete {
         return decision;
     }
-    // What lies below the log start has been deleted, even where its file is still there.
+    // Segments below the log start count as deleted, even if their files still exist.
     let kept = || segments.iter().filter(|s| s.end_offset > facts.log_start);
-    // Otherwise a window's consumers could push out the records of a quiet topic.
+    // A segment with only a window's commands has no size here. Otherwise the window's consumers could push the records
+    // of a quiet topic over `retention.bytes`.
     let size = |segment: &SegmentInfo| match facts.has_commands
         && segment.end_offset == segment.base_offset
     {
@@ -68,7 +69,7 @@ pub(super) fn decide(
     decision
 }
 
-/// Whether there are records in it that were not deleted.
+/// Whether the segment holds records that are not deleted.
 fn has_records(segment: &SegmentInfo, log_start: Offset) -> bool {
     segment.end_offset > segment.base_offset.max(log_start)
 }

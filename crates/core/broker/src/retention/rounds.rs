@@ -1,4 +1,4 @@
-//! Periodic work on all partitions, concurrently: on a full disk one may block for ever.
+//! Runs periodic work on all partitions concurrently, because on a full disk the work on one may block for ever.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-/// Every interval, starts `act` for each key that is not still running. Never returns.
+/// After every interval, starts `act` for each key whose previous call has finished. Never returns.
 pub(super) async fn run<K, T, F>(
     interval: Duration,
     all: impl Fn() -> Vec<(K, T)>,

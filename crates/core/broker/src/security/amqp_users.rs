@@ -1,4 +1,4 @@
-//! Users in RabbitMQ's terms: their imported passwords, and their permissions when a vhost ends.
+//! Support for users in RabbitMQ's model: imports their passwords, and clears their permissions in a deleted vhost.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{Broker, ChangeError};
 const SCRAM_WAIT_MAX: Duration = Duration::from_millis(500);
 
 impl Broker {
-    /// The stored form of a hash of RabbitMQ.
+    /// Converts a RabbitMQ password hash to its stored form.
     #[boxed]
     pub async fn import_hash(
         &self,
@@ -34,7 +34,8 @@ impl Broker {
         })
     }
 
-    /// The same for a password. It stays as it is if the user has this one already.
+    /// Converts a plaintext password to the stored form of an imported one. If the user already has this password,
+    /// returns the stored value unchanged.
     #[boxed]
     pub async fn import_password(
         &self,
@@ -50,7 +51,7 @@ impl Broker {
         derived.ok_or(ChangeError::ShuttingDown)?.map_err(invalid)
     }
 
-    /// Lets a password that was just imported serve for SCRAM at once.
+    /// Derives SCRAM credentials for a password that was just imported, so that SCRAM logins work at once.
     #[boxed]
     pub async fn complete_password(
         &self,
@@ -84,7 +85,7 @@ impl Broker {
         Ok(is_change)
     }
 
-    /// Removes every permission in a vhost, so that none applies to a later one of its name.
+    /// Removes every user's permissions in a vhost, so that none applies to a later vhost of the same name.
     #[boxed]
     pub async fn clear_permissions(
         &self,
@@ -108,8 +109,8 @@ impl Broker {
         Ok(())
     }
 
-    /// Lets an imported password, which a client has just proven, serve for SCRAM too. If that fails, as without a
-    /// quorum, the login holds, and the next one tries again.
+    /// Stores SCRAM credentials for an imported password whose plaintext is known to be correct. If that fails, for
+    /// example without a quorum, the login still succeeds and the next login tries again.
     pub(super) async fn add_scram(&self, login: PasswordLogin, password: Secret) {
         if self
             .user(&login.user)

@@ -11,7 +11,8 @@ use super::SecuritySettings;
 
 /// A count of changes and four flags in one word, so that a check needs one atomic load.
 ///
-/// It counts locally, not by [`AccessState::version`]: registration and restored snapshots change verdicts too.
+/// The count is local, and not [`AccessState::version`], because registration and restored snapshots change verdicts
+/// too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AccessStamp(u64);
 
@@ -39,7 +40,7 @@ impl AccessStamp {
         self.0 & Self::REGISTERED != 0
     }
 
-    /// Closed, with users and rules that may be stale: no client is served.
+    /// Whether the cluster is closed and the local users and rules may be stale. No client is served then.
     pub(super) const fn awaits_registration(self) -> bool {
         self.is_closed() && !self.is_registered()
     }
@@ -51,7 +52,7 @@ pub(super) struct AccessView {
     /// Empty until the first access command.
     pub(super) state: AccessState,
     pub(super) stamp: AccessStamp,
-    /// The stamp of the last change that concerned more than tokens.
+    /// The stamp of the last change to anything other than tokens.
     pub(super) rights_stamp: AccessStamp,
     has_state: bool,
     is_registered: bool,
@@ -60,7 +61,8 @@ pub(super) struct AccessView {
 }
 
 impl AccessView {
-    /// The previous state is dropped first: while it is shared, a change would have to copy it.
+    /// Replaces the state with the result of `next`. Drops the previous state first: while it is shared, a change would
+    /// have to copy it.
     fn replace(&mut self, next: impl FnOnce() -> Option<AccessState>) {
         self.state = AccessState::default();
         let state = next();
@@ -83,7 +85,7 @@ impl AccessView {
     }
 }
 
-/// Shared by the metadata's state machine, which writes it, and the sessions.
+/// The current access state. The metadata's state machine writes it, and the sessions read it.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedAccess {
     /// A copy of the view's stamp.
@@ -96,7 +98,8 @@ impl AppliedAccess {
         AccessStamp(self.stamp.load(Ordering::Acquire))
     }
 
-    /// Keep `look` short, and do not nest calls: it blocks applying.
+    /// Calls `look` with the current view. This blocks the metadata from applying changes, so keep `look` short and do
+    /// not nest calls.
     pub(super) fn read<R>(&self, look: impl FnOnce(&AccessView) -> R) -> R {
         look(&self.view.borrow())
     }

@@ -1,6 +1,7 @@
-//! The log target `audit`: changes, refusals and failed logins.
+//! The audit log, under the log target `audit`. It records changes, refusals and failed logins.
 //!
-//! Any client can cause the last two, so they are limited per finding and overall. Changes are never skipped.
+//! Any client can cause refusals and failed logins, so their lines are rate-limited per finding and overall. Changes
+//! are never skipped.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
@@ -39,7 +40,7 @@ impl Default for AuditRepeats {
 #[derive(Default)]
 pub(super) struct AuditLog {
     budget: Mutex<AuditBudget>,
-    /// Of the logins that could not be verified, whichever their host.
+    /// The repeats of logins that could not be verified, counted together for all hosts.
     unverified: AuditRepeats,
 }
 
@@ -87,7 +88,8 @@ impl AuditLog {
         tracing::info!(target: "audit", %principal, %host, api, detail = %error, count, skipped, "login failed");
     }
 
-    /// If a line is due: the occurrences that it stands for, and the lines skipped before it.
+    /// Counts an occurrence. If a line is due, returns how many occurrences it stands for and how many lines were
+    /// skipped before it.
     fn admit(&self, repeats: &AuditRepeats, now: Timestamp) -> Option<(u64, u64)> {
         let now_ms = now.as_millis();
         repeats.unlogged.fetch_add(1, Relaxed);

@@ -1,4 +1,4 @@
-//! A session's verdicts under one state of the rules, bounded in bytes.
+//! Caches a session's access verdicts for one state of the rules, within a size limit.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use super::AccessDenied;
 use super::question::{AccessQuestion, AccessQuestionKind};
 use super::report::FindingCounter;
 
-/// Enough for several hundred topics. A full cache starts over.
+/// Enough for several hundred topics. A full cache is cleared.
 const BYTES_MAX: usize = 64 << 10;
 
 /// The approximate size of an entry without its texts.
@@ -18,7 +18,8 @@ pub(super) enum CachedVerdict {
     Allowed,
     /// Not allowed, and not reported yet.
     NotAllowed,
-    /// Holds what a repeated refusal needs, so that it neither formats text nor locks the report.
+    /// Not allowed, and already reported. Keeps the error and the finding, so that a repeated refusal neither formats
+    /// text nor locks the report.
     Refused(AccessDenied, Arc<FindingCounter>),
 }
 

@@ -26,18 +26,18 @@ pub struct Caller {
     session: Arc<ClientSession>,
     /// The request's name in the audit log.
     api: &'static str,
-    /// Whether an open cluster keeps findings about it.
+    /// Whether an open cluster keeps findings about this caller's requests.
     is_reported: bool,
-    /// Whether an open cluster applies quotas to it.
+    /// Whether an open cluster applies quotas to this caller.
     is_charged: bool,
     /// Whether verdicts change once the session has expired.
     checks_expiry: bool,
-    /// `None` in release builds, where a request must not allocate for it.
+    /// Whether the request has asked for a verdict. `None` in release builds, to save an allocation per request.
     was_asked: Option<Arc<AtomicBool>>,
 }
 
 impl Caller {
-    /// The longest time that [`Caller::charge`] returns. The debt may be larger.
+    /// The longest throttle time that [`Caller::charge`] returns. The client's overuse may take longer to pay off.
     pub const THROTTLE_MAX: Duration = quota::THROTTLE_MAX;
 
     pub(super) fn new(session: ClientSession) -> Self {
@@ -69,15 +69,15 @@ impl Caller {
         })
     }
 
-    /// A view for a request that has begun in time, and may finish after its session has expired.
+    /// A view that ignores the session's expiry, for a request that began in time and may finish after it.
     #[must_use]
     pub fn ignoring_expiry(mut self) -> Self {
         self.checks_expiry = false;
         self
     }
 
-    /// Checks that the verdicts so far came from the rules. Once a session has ended, a closed cluster allows it
-    /// nothing, so a response would have false refusals and incomplete lists.
+    /// Checks that the session still holds, and so that the verdicts so far came from the rules. A closed cluster
+    /// denies everything to a session that has ended, so a response would have false refusals and incomplete lists.
     pub fn check_session(&self) -> Result<(), LoginError> {
         match self.session.stamp().is_closed() {
             true => self.session.check_holds(self.checks_expiry),
@@ -111,17 +111,19 @@ impl Caller {
         self
     }
 
-    /// Who sends the request.
+    /// The principal that sends the request.
     pub fn principal(&self) -> &Principal {
         &self.session.principal
     }
 
-    /// `None` unless the client logged in here with a password; a token in its place does not count.
+    /// Proof of the client's password login. `None` unless the client logged in here with a password; a token sent as
+    /// the password does not count.
     pub fn password_login(&self) -> Option<PasswordLogin> {
         self.session.login.as_ref()?.by_password()
     }
 
-    /// `None` unless the client logged in here with a JWT, or with a token that is no session.
+    /// Proof of the client's token login. `None` unless the client logged in here with a JWT, or with a token that is
+    /// not a session token.
     pub fn token_login(&self) -> Option<TokenLogin> {
         let login = self.session.login.as_ref()?;
         let applied = &self.session.security.applied;
@@ -161,14 +163,14 @@ impl Caller {
         Some(Duration::from_millis(left.max(1).unsigned_abs()))
     }
 
-    /// Whether the cluster is open, the client is authenticated, or some rule allows anonymous clients something.
-    /// Leaves no finding, and does not count as asked.
+    /// Whether the cluster is open, the client is authenticated, or some rule grants anonymous clients any right.
+    /// Leaves no finding, and does not set [`Caller::was_asked`].
     pub fn is_admitted(&self) -> bool {
         self.session
             .may(AccessQuestion::ADMISSION, self.checks_expiry)
     }
 
-    /// [`Caller::is_admitted`] as a check.
+    /// Like [`Caller::is_admitted`], but reports and refuses as [`Caller::check`] does.
     pub fn check_admitted(&self) -> Result<(), AccessDenied> {
         self.ask(AccessQuestion::ADMISSION)
     }
@@ -179,8 +181,8 @@ impl Caller {
         self.ask(AccessQuestion::of(operation, resource))
     }
 
-    /// [`Caller::check`] for one of many names in a request. `refusals` counts what the rules have not allowed in that
-    /// request. After 100, a refusal is `Err(None)`, and is neither audited nor reported.
+    /// Like [`Caller::check`], for one of many names in a request. `refusals` counts the checks in that request that
+    /// the rules did not allow. After 100 of them, a refusal is `Err(None)`, and is neither audited nor reported.
     pub fn check_counted(
         &self,
         operation: Operation,
@@ -190,14 +192,15 @@ impl Caller {
         self.ask_counted(AccessQuestion::of(operation, resource), refusals)
     }
 
-    /// The verdict of [`Caller::check`] without audit or report: for lists, and for the first of two alternatives.
+    /// The verdict of [`Caller::check`], without audit or report. Use it to filter lists, or to try the first of two
+    /// rights of which either suffices.
     pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.mark_asked();
         self.session
             .may(AccessQuestion::of(operation, resource), self.checks_expiry)
     }
 
-    /// Whether a rule denies it, so that no other right may stand in for it.
+    /// Whether a deny rule refuses the operation, so that no other right may stand in for it.
     pub fn is_denied(&self, operation: Operation, resource: Resource<'_>) -> bool {
         !self.may(operation, resource)
             && self.session.security.applied.read(|view| {
@@ -216,7 +219,8 @@ impl Caller {
             .may(AccessQuestion { kind, name: "" }, self.checks_expiry)
     }
 
-    /// [`Caller::check`], which also passes if no rule matches and the user's tags and permissions satisfy `permits`.
+    /// Like [`Caller::check`], but also passes if no rule matches and the user's tags and permissions satisfy
+    /// `permits`.
     pub fn check_or_permitted(
         &self,
         operation: Operation,
@@ -241,7 +245,8 @@ impl Caller {
         self.ask(AccessQuestion { kind, name })
     }
 
-    /// Checks that a user who has permissions instead of rules may open a vhost (Read), or send direct replies there (Write).
+    /// Checks that a user who has permissions instead of rules may open a vhost (Read), or send direct replies in it
+    /// (Write).
     pub fn check_vhost(&self, operation: Operation, name: &str) -> Result<(), AccessDenied> {
         let kind = AccessQuestionKind::Vhost(operation);
         self.ask(AccessQuestion { kind, name })
@@ -296,7 +301,7 @@ impl Caller {
         allowed.fold(0, |set, operation| set | (1 << operation.code()))
     }
 
-    /// Counts as asked: for a request that names nothing to check, or is malformed before any name is known.
+    /// Sets [`Caller::was_asked`] for a request that names nothing to check, or is malformed before any name is known.
     pub fn nothing_to_check(&self) {
         self.mark_asked();
     }
@@ -314,9 +319,9 @@ impl Caller {
         }
     }
 
-    /// Records usage and returns how long to throttle the client, at most 30 s. `amount` is in bytes, nanoseconds or
-    /// partitions, by `key`; 0 only asks. A client that is not admitted is not charged: it could use up the quota of
-    /// any client id.
+    /// Records usage and returns how long to throttle the client, at most 30 s. Depending on `key`, `amount` is in
+    /// bytes, nanoseconds or partitions; 0 only queries the throttle time. A client that is not admitted is not
+    /// charged, because it could otherwise use up the quota of any client id.
     pub fn charge(&self, client_id: &str, key: QuotaKey, amount: u64) -> Duration {
         match self.has_quotas() && self.is_admitted() {
             true => self.session.charge(client_id, key, amount),
@@ -324,7 +329,7 @@ impl Caller {
         }
     }
 
-    /// The most that one fetch should return, so that the pause after it is about ten seconds at most.
+    /// The most bytes that one fetch should return, so that the throttle time after it is about ten seconds at most.
     pub fn fetch_bytes_max(&self, client_id: &str) -> u64 {
         if !self.has_quotas() {
             return u64::MAX;
@@ -365,7 +370,7 @@ impl Caller {
         verdict.map(drop).map_err(Some)
     }
 
-    /// `Ok(true)`: reported, but not refused.
+    /// Returns `Ok(true)` if the rules do not allow the request, but an open cluster has only reported it.
     fn ask_and_report(&self, question: AccessQuestion<'_>) -> Result<bool, AccessDenied> {
         self.mark_asked();
         if !self.is_reported && !self.session.stamp().is_closed() {
@@ -382,7 +387,8 @@ impl Caller {
 }
 
 impl Broker {
-    /// A queue's declarer or a transform's owner, for whom the broker acts. It has no login that could end.
+    /// A caller for a stored principal that the broker acts for, such as a queue's declarer or a transform's owner. It
+    /// has no login, so its session never ends.
     pub fn stored_caller(
         &self,
         principal: Principal,

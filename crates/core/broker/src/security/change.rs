@@ -45,7 +45,7 @@ pub enum AccessChangeError {
     /// Closing would cut off a broker; nothing has changed.
     #[error("the cluster cannot be closed yet: {}", .obstacles.join(". "))]
     CannotClose { obstacles: Vec<String> },
-    /// The metadata did not take the change, or the outcome is unknown.
+    /// The metadata group did not accept the change, or the outcome is unknown.
     #[error(transparent)]
     Change(ChangeError),
 }
@@ -125,7 +125,7 @@ impl Broker {
     }
 
     async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
-        // A change without an effect must not raise the format.
+        // A change that has no effect must not raise the metadata format.
         if command.least_version() > self.metadata_version() {
             let mut trial = self.current_state().await?;
             if counts(&trial.apply(&command)?.answer)? == AccessChanged::default() {
@@ -135,7 +135,7 @@ impl Broker {
         counts(&self.change(command).await?)
     }
 
-    /// A copy of the state. Waits for a leader, without which it may be stale.
+    /// A copy of the current metadata. Waits for a metadata leader, because without one the copy may be stale.
     async fn current_state(&self) -> Result<ClusterState, ChangeError> {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let has_leader = || self.metadata.status().serves || self.metadata.hears_leader();
@@ -215,7 +215,8 @@ impl Broker {
         }
         let has_key = self.settings.security.has_cluster_key;
         let mut obstacles = Vec::new();
-        // Even without other brokers: with peers configured, a closed broker does not start again without the key.
+        // The key is needed even if no other broker is left: a broker that has peers configured does not restart in a
+        // closed cluster without it.
         if !has_key && self.settings.formation != Formation::Alone {
             obstacles.push(format!(
                 "broker {here} has no cluster key; create one with `strand security key`, and restart every broker \

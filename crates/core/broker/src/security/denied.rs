@@ -46,7 +46,7 @@ impl AccessDenied {
         self.facts.is_temporary
     }
 
-    /// `principal`, `operation`, `resource` and, if there is one, `remedy`.
+    /// The refusal as named values: `principal`, `operation`, `resource` and, if there is one, `remedy`.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![
             ("principal", self.facts.principal.to_string()),
@@ -63,7 +63,8 @@ impl AccessDenied {
         let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
         let (operation, resource) = (question.right().0, resource_of(question));
         let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
-        // An anonymous client needs a user, not a rule that would admit every client or give all of them the cluster.
+        // Suggest no rule to an anonymous client that needs a user instead. Such a rule would admit every client, or
+        // give all of them rights on the cluster.
         let is_on_cluster = question.right().1.kind == ResourceType::Cluster;
         let needs_user = is_unauthenticated || (is_on_cluster && rights.user.is_none());
         let remedy = remedy(rights, question).filter(|_| !needs_user);
@@ -147,13 +148,13 @@ impl AccessDenied {
         &self.facts.remedy
     }
 
-    /// The size of its texts.
+    /// The size of the error's strings, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.facts.resource.len() + self.facts.remedy.len() + self.facts.message.len()
     }
 }
 
-/// How the random names of server-named queues begin. Only a rule for all of them is of use.
+/// The prefix of server-named queues. The rest of the name is random, so only a rule for the whole prefix is useful.
 const GENERATED_PREFIX: &str = "amq.gen-";
 
 /// The random end of a server-named queue's name.
@@ -172,7 +173,7 @@ fn description(amqp: &AmqpResource<'_>) -> String {
     format!("{} `{name}`{vhost}", amqp.noun)
 }
 
-/// The flags that name it to `strand security`.
+/// The flags of `strand security` that name this queue or exchange.
 fn flags(amqp: &AmqpResource<'_>) -> Option<String> {
     let name = match amqp.name {
         "" => "''".into(),
@@ -206,7 +207,7 @@ fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<Stri
     let ClientRights { state, user, host } = rights;
     let (operation, resource) = question.right();
     if let AccessQuestionKind::Vhost(_) | AccessQuestionKind::AnySource = question.kind {
-        // Only the operator knows the patterns, or the source.
+        // No command can be suggested: only the operator knows the permission's patterns, or the error topic's source.
         return None;
     }
     let (pattern, name) = if question.kind == AccessQuestionKind::Pattern {

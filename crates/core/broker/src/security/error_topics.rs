@@ -1,4 +1,5 @@
-//! The error topic of a transform holds records of its source unchanged, so reading it also needs Read on that source.
+//! Guards the error topics of transforms. An error topic holds unchanged records of its source topic, so reading it
+//! also needs Read on the source.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +12,10 @@ use crate::Broker;
 /// The end of every error topic's name.
 const SUFFIX: &str = ".errors";
 
-/// The source of an error topic. Where that is `None`, any topic may be the source, so readers need Read on all.
+/// The source topic of an error topic. With `None`, any topic may be the source, so readers need Read on all topics.
 pub(super) type ErrorTopicSource = Option<String>;
 
-/// The source of each error topic, by name.
+/// The source of each error topic, by the error topic's name. Holds `None` while the sources are unknown.
 pub(super) struct ErrorTopicSources(RwLock<Option<BTreeMap<String, ErrorTopicSource>>>);
 
 impl Default for ErrorTopicSources {
@@ -39,7 +40,8 @@ impl ErrorTopicSources {
         let known = self.0.read();
         let known = known.as_ref()?;
         if is(Operation::AlterConfigs) {
-            // Only its configs mark an error topic without a source, so changing them would end the guard.
+            // An error topic without a stored source is recognised only by its configs. Changing them would lift the
+            // guard, so it needs the same rights as reading.
             sources.extend(known.get(topic).filter(|it| it.is_none()).cloned());
             return Some(sources);
         }
@@ -53,7 +55,7 @@ impl ErrorTopicSources {
 }
 
 impl<'a> AccessQuestion<'a> {
-    /// The right on a source that this request about an error topic needs.
+    /// The question about `source` that must also be allowed for this request about an error topic.
     pub(super) fn on_source(self, source: Option<&'a str>) -> Self {
         match source {
             Some(topic) => Self::of(Operation::Read, Resource::topic(topic)),
@@ -66,9 +68,9 @@ impl<'a> AccessQuestion<'a> {
 }
 
 impl Broker {
-    /// Sets the source of each error topic, or `None` for a topic whose source is not stored. While `sources` itself is
-    /// `None`, a closed cluster asks the readers of all topics that are named like one to try again, unless they may read
-    /// every topic.
+    /// Sets the source of each error topic, with `None` for a topic whose source is not stored. While `sources` itself
+    /// is `None`, a closed cluster tells clients to retry a read of any topic that is named like an error topic, unless
+    /// they may read every topic.
     pub fn set_error_topics(&self, sources: Option<BTreeMap<String, Option<String>>>) {
         *self.security.error_topics.0.write() = sources;
     }

@@ -39,13 +39,13 @@ struct BadHeader {
     header: Box<[u8]>,
     error: LoginError,
     finding: Option<Arc<FindingCounter>>,
-    /// It is verified again under another stamp, or after `until`.
+    /// The header is verified again once the access stamp differs from this one, or after `until`.
     stamp: AccessStamp,
     until: Option<Instant>,
 }
 
 impl HeaderLogins {
-    /// For a new connection.
+    /// Creates the login cache of a new connection.
     pub fn new(origin: ClientOrigin) -> Self {
         Self {
             origin,
@@ -72,7 +72,8 @@ impl HeaderLogins {
     ) -> Result<Caller, LoginError> {
         let is_read = || self.origin.is_encrypted || broker.security.applied.stamp().is_in_use();
         if let Some(header) = authorization.filter(|_| is_read()) {
-            // A closed cluster catches up before it refuses a header again.
+            // In a closed cluster, do not refuse from the cache: `log_in` first catches up with the metadata, which may
+            // make the header valid.
             let known = self.remembered(broker, header, api, !broker.is_closed());
             let outcome = match known {
                 Some(outcome) => outcome,
@@ -81,7 +82,8 @@ impl HeaderLogins {
             };
             match outcome {
                 Ok(caller) => return Ok(caller),
-                // In plaintext the header may be a proxy's, whose calls must not depend on its verification.
+                // Without TLS the header may be meant for a proxy, so an open cluster must not fail the call because
+                // verification is busy.
                 Err(error)
                     if broker.is_closed()
                         || (error == LoginError::Busy && self.origin.is_encrypted) =>
@@ -189,8 +191,9 @@ impl HeaderLogins {
         broker.security.start_session_by_secret(origin, login)
     }
 
-    /// `user` ends at the first colon, as RFC 7617 says. A name may have colons too, so after a failure the longest
-    /// existing user that fits is tried. Without one a decoy is, so that the delay reveals no name.
+    /// Verifies `Basic` credentials. RFC 7617 ends `user` at the first colon, but a user name may contain colons. After
+    /// a failure, the longest prefix that names an existing user is therefore tried. If there is none, a decoy is
+    /// verified instead, so that the delay does not reveal which users exist.
     async fn verify_basic(
         &self,
         broker: &Broker,
@@ -229,7 +232,8 @@ impl fmt::Debug for HeaderLogins {
     }
 }
 
-/// Begins a request; `None` if the session has ended. Every call carries its credentials, so they are verified again.
+/// Begins a request. Returns `None` if the session has ended: every call carries its credentials, so they can be
+/// verified again.
 fn unless_ended(caller: &Caller, api: &'static str) -> Option<Result<Caller, LoginError>> {
     match caller.for_request(api) {
         Err(LoginError::SessionEnded { .. }) => None,

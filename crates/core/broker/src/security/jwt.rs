@@ -10,13 +10,13 @@ use super::login_error::LoginFailure;
 use super::{ClientOrigin, LoginError};
 use crate::Broker;
 
-/// The most logins that wait for keys. Further ones get the verdict of the known keys.
+/// The most logins that may wait for new keys. Further logins get the verdict of the known keys.
 const WAITING_MAX: usize = 1024;
 
 #[derive(Default)]
 pub(super) struct JwtIssuer {
     verifier: Option<Arc<JwtVerifier>>,
-    /// `None` unless the keys are fetched.
+    /// Asks for the issuer's current keys. `None` unless a task fetches keys from the issuer.
     requests: Option<mpsc::Sender<oneshot::Sender<()>>>,
 }
 
@@ -26,8 +26,8 @@ impl Broker {
         self.security.jwt.write().verifier = Some(verifier);
     }
 
-    /// The logins that need newer keys than those of [`Broker::set_jwt_verifier`]. Each waits until its sender is
-    /// dropped, and is then verified once more.
+    /// Returns a channel with one message for each login that needs newer keys than [`Broker::set_jwt_verifier`] has
+    /// set. The login waits until the sender in its message is dropped, and is then verified once more.
     pub fn jwt_key_requests(&self) -> mpsc::Receiver<oneshot::Sender<()>> {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         self.security.jwt.write().requests = Some(sender);
@@ -46,7 +46,7 @@ impl Broker {
     ) -> Result<VerifiedJwt, LoginFailure> {
         let mut verdict = self.verify_by_known_keys(origin, jwt).await?;
         let requests = self.security.jwt.read().requests.clone();
-        // A token without a key id fails by its signature.
+        // A token without a key id fails with a bad signature, and not an unknown key, when its key is new.
         if let None | Some(Err(JwtError::UnknownKey | JwtError::BadSignature)) = verdict
             && let Some(requests) = &requests
         {
@@ -58,7 +58,7 @@ impl Broker {
         }
         match verdict {
             Some(verdict) => verdict.map_err(|error| LoginFailure::rejected(None, error)),
-            // Java's clients retry after this, but not after a rejection.
+            // The keys have not arrived yet. Java clients retry after this error, but not after a rejection.
             None if requests.is_some() => Err(LoginError::Busy.into()),
             None => Err(LoginFailure::rejected(
                 None,
@@ -68,7 +68,7 @@ impl Broker {
         }
     }
 
-    /// `None` without keys.
+    /// Verifies a JWT with the current keys. Returns `None` if there are no keys.
     async fn verify_by_known_keys(
         &self,
         origin: &ClientOrigin,

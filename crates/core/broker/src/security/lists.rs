@@ -23,12 +23,12 @@ impl Broker {
             .collect()
     }
 
-    /// One user.
+    /// The record of one user.
     pub fn user(&self, name: &UserName) -> Option<UserRecord> {
         (self.security.applied).read(|view| view.state.user(name).cloned())
     }
 
-    /// The tokens of one user or of all, sorted by id, each with whether it is a session.
+    /// The tokens of one user or of all users, sorted by id. The flag is true for a session token.
     pub fn tokens(&self, user: Option<&UserName>) -> Vec<(TokenRecord, bool)> {
         let state = self.access_state();
         let is_selected = |token: &&TokenRecord| user.is_none_or(|user| *user == token.user);
@@ -38,8 +38,8 @@ impl Broker {
             .collect()
     }
 
-    /// Up to `limit` rules that the filter selects and that sort after `after`, in order. Marks are left out: see
-    /// [`Broker::is_topics_only`].
+    /// Up to `limit` rules that the filter selects and that sort after `after`, in order. Leaves out topics-only marks:
+    /// see [`Broker::is_topics_only`].
     pub fn rules(
         &self,
         filter: &RuleFilter,
@@ -57,7 +57,8 @@ impl Broker {
         (self.security.applied).read(|view| view.state.has_rule(rule))
     }
 
-    /// Whether this rule is on the topics `*`, and has the mark that leaves out queues and exchanges.
+    /// Whether this rule is on the topics `*` and has a mark, the companion rule that keeps it from covering queues and
+    /// exchanges.
     pub fn is_topics_only(&self, rule: &AccessRule) -> bool {
         (rule.topics_only_mark()).is_some_and(|mark| self.has_rule(&mark))
     }
@@ -131,7 +132,8 @@ impl Broker {
         })
     }
 
-    /// The source that keeps a user from reading an error topic, and so decides that request.
+    /// The first source of an error topic that the user may not read. The rules for that source then decide the
+    /// request.
     fn unreadable_source(
         &self,
         user: Option<&UserName>,
@@ -149,12 +151,12 @@ impl Broker {
         })
     }
 
-    /// This broker's findings since its start, at most 1,000, and how many it has dropped for newer ones.
+    /// This broker's findings since its start, at most 1,000, and how many older ones it has dropped.
     pub fn findings(&self) -> (Vec<Finding>, u64) {
         self.security.report.findings(&self.access_state())
     }
 
-    /// A cheap copy, so that a long scan holds no lock.
+    /// A cheap copy of the access state, so that a long scan holds no lock.
     pub(super) fn access_state(&self) -> AccessState {
         self.security.applied.read(|view| view.state.clone())
     }

@@ -21,7 +21,7 @@ use crate::Broker;
 pub(super) struct UserLogin {
     pub(super) user: UserName,
     pub(super) expires: Option<Timestamp>,
-    /// Whether its secret was sent in plaintext, which only an open cluster has accepted.
+    /// Whether the secret was sent in plaintext, which only an open cluster accepts.
     pub(super) ends_when_closed: bool,
     serial: u64,
     secret: LoginSecret,
@@ -34,7 +34,7 @@ enum LoginSecret {
     },
     Token {
         id: TokenId,
-        /// The token that a session was created with.
+        /// For a session token: the token that was exchanged for it.
         parent: Option<TokenId>,
     },
     Jwt,
@@ -67,7 +67,7 @@ impl UserLogin {
         }
     }
 
-    /// `None` for a session, which could otherwise renew itself for ever.
+    /// Proof of a login by token or JWT. `None` for a session token, which could otherwise renew itself for ever.
     pub(super) fn by_token(&self, state: &AccessState) -> Option<TokenLogin> {
         let parent = match self.secret {
             LoginSecret::Token { id, .. } if !state.is_session(state.token(id)?) => Some(id),
@@ -174,7 +174,7 @@ impl BrokerSecurity {
 }
 
 impl Broker {
-    /// The caller of a new connection: whom its certificate names, else anonymous.
+    /// The caller of a new connection: the user or broker that its certificate names, or else anonymous.
     ///
     /// If the certificate's user appears later, [`Caller::for_request`] returns that user from then on.
     pub fn caller(self: &Arc<Self>, origin: &ClientOrigin) -> Caller {
@@ -222,8 +222,8 @@ impl Broker {
         Caller::new(ClientSession::new(&self.security, Principal::Admin, None))
     }
 
-    /// The user's credential for each of `mechanisms`, and the login that the right password gives. A missing one is a
-    /// decoy, so that the client sees the same messages and delays.
+    /// The user's credential for each of `mechanisms`, and the login that results if the password is right. A missing
+    /// credential is replaced by a decoy, so that the client sees the same messages and delays either way.
     pub(super) fn credentials_of<const N: usize>(
         &self,
         name: &str,
@@ -260,8 +260,9 @@ impl Broker {
         (credentials, login)
     }
 
-    /// The first broker's disk id: random, equal on all brokers, and unlike the cluster id not shown to clients. If
-    /// that disk is replaced, the decoys' salts change once, which a client that compares them can notice.
+    /// The seed for decoy credentials. It is the first broker's disk id, which is random, equal on all brokers and,
+    /// unlike the cluster id, not shown to clients. If that disk is replaced, the decoys' salts change once, which a
+    /// client that compares them can notice.
     fn decoy_seed(&self) -> [u8; 16] {
         let first = self.state(|state| state.brokers().next().map(|known| known.disk));
         *first.unwrap_or(self.settings.identity.disk).as_bytes()
@@ -280,7 +281,7 @@ impl Broker {
             return Ok(login);
         }
         let mechanisms = [ScramMechanism::Sha256, ScramMechanism::Sha512];
-        // One reading of the user: a first login may add its SCRAM credentials at any time.
+        // Read the user only once: a concurrent first login may add its SCRAM credentials at any time.
         let found = self.named_user(name);
         let ([first, second], login) = self.credentials_in(found.as_ref(), name, mechanisms);
         let imported = found

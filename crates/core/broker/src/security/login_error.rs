@@ -61,7 +61,7 @@ impl LoginError {
 #[derive(Debug)]
 pub(super) struct LoginFailure {
     pub(super) error: LoginError,
-    /// Only an existing user.
+    /// The user who failed to log in, if that user exists; otherwise anonymous.
     principal: Principal,
     pub(super) cause: String,
     remedy: String,
@@ -93,7 +93,7 @@ impl LoginFailure {
         Self::failed(None, format_args!("unknown user `{name}`"))
     }
 
-    /// A trusted issuer vouches for a user that does not exist.
+    /// The failure for a certificate or JWT from a trusted issuer that names a user who does not exist.
     pub(super) fn missing_user(name: &str) -> Self {
         let add = |name| format!("strand security user add {name} --no-password");
         let word = shell_word(name).filter(|word| !word.starts_with('-'));
@@ -128,7 +128,7 @@ impl BrokerSecurity {
         failure: LoginFailure,
     ) -> (LoginError, Option<Arc<FindingCounter>>) {
         let is_busy = failure.error == LoginError::Busy;
-        // Current metadata might accept the credentials.
+        // The local metadata may be stale, and current metadata might accept the credentials.
         let is_stale =
             failure.error == LoginError::NotJoined || !self.applied.stamp().is_registered();
         if is_busy || is_stale {

@@ -12,7 +12,7 @@ use super::origin::network_of;
 
 const RUNNING_MAX: usize = 2;
 
-/// Logins that wait or run; more are refused.
+/// The most logins that may be waiting or running. Further logins are refused.
 const QUEUED_MAX: usize = 2048;
 const QUEUED_PER_HOST_MAX: usize = QUEUED_MAX / 4;
 
@@ -24,7 +24,8 @@ pub(super) struct LoginQueue {
 #[derive(Default)]
 struct QueuedLogins {
     total: usize,
-    /// Each host's count, and a semaphore that lets only a few of its logins wait ahead of another host's.
+    /// For each host: how many of its logins are queued, and a semaphore that lets only a few of them wait ahead of
+    /// another host's logins.
     by_network: HashMap<IpAddr, (usize, Arc<Semaphore>)>,
 }
 

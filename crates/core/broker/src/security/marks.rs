@@ -1,5 +1,6 @@
-//! Keeps each rule on the topics `*` and its [mark](AccessRule::topics_only_mark) together. The proposer does that, so
-//! the command means the same to every replica.
+//! Keeps each rule on the topics `*` together with its [mark](AccessRule::topics_only_mark), the companion rule that
+//! keeps it from covering queues and exchanges. The proposer does this, so that the command means the same to every
+//! replica.
 
 use std::collections::BTreeSet;
 
@@ -10,15 +11,15 @@ use super::AccessChanged;
 use crate::Broker;
 
 impl Broker {
-    /// The mark to add with a rule on the topics `*`, so that a new rule covers only topics and a stored one keeps its
-    /// reach.
+    /// The mark to add together with a rule on the topics `*`, so that a new rule covers only topics. `None` for a rule
+    /// that is already stored without a mark, which must keep covering queues and exchanges.
     pub fn mark_to_add(&self, rule: &AccessRule) -> Option<AccessRule> {
         let mark = rule.topics_only_mark()?;
         (self.has_rule(&mark) || !self.has_rule(rule)).then_some(mark)
     }
 }
 
-/// How the marks of a change distort its counts, in which a rule with its mark is one rule.
+/// Corrections to the counts of added and removed rules, so that a rule and its mark count as one rule.
 #[derive(Default)]
 pub(super) struct MarkCounts {
     added: u64,
@@ -36,7 +37,7 @@ impl MarkCounts {
     }
 }
 
-/// Also removes the mark of each rule that is removed, or added without it.
+/// Extends `remove` with the stored mark of each rule that is removed, or that is added without its mark.
 pub(super) fn remove_marks(
     state: &AccessState,
     add: &[AccessRule],

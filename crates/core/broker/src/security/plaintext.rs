@@ -1,4 +1,4 @@
-//! Decides which connections may carry a password or a token, and whom an open cluster admits without one.
+//! Decides which connections may carry a password or a token, and which clients an open cluster admits without one.
 
 use std::sync::atomic::Ordering;
 
@@ -14,7 +14,7 @@ use crate::Broker;
 const REMEDY: &str = "strand broker --allow-plaintext-passwords";
 
 impl BrokerSecurity {
-    /// Whether TLS or the operator vouches for the connection.
+    /// Whether the connection uses TLS, or the operator allows plaintext passwords.
     pub(super) fn is_protected(&self, origin: &ClientOrigin) -> bool {
         origin.is_encrypted || self.allows_plaintext_passwords.load(Ordering::Relaxed)
     }
@@ -24,7 +24,8 @@ impl BrokerSecurity {
         self.is_protected(origin) || !self.applied.stamp().is_closed()
     }
 
-    /// Marks and reports a login whose secret was sent in a way that closing would refuse.
+    /// If a login's secret was sent in a way that a closed cluster would refuse, reports that and makes the login end
+    /// when the cluster closes.
     pub(super) fn note_sent_secret(&self, origin: &ClientOrigin, login: &mut UserLogin) {
         if !self.is_protected(origin) {
             login.ends_when_closed = true;
@@ -59,8 +60,8 @@ impl Broker {
         (self.security.allows_plaintext_passwords).store(true, Ordering::Relaxed);
     }
 
-    /// Whether a client that names this user may go on as anonymous: the cluster is open and has no such user. If so,
-    /// the report lists it.
+    /// Whether a client that names this user may continue as anonymous, because the cluster is open and has no such
+    /// user. If so, adds a finding to the security report.
     #[boxed]
     pub async fn admits_unknown_user(&self, origin: &ClientOrigin, name: &str) -> bool {
         if self.is_closed() {

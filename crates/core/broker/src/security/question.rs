@@ -1,4 +1,4 @@
-//! The questions that a session asks the rules.
+//! The access checks that a request can need, and how the rules answer each of them.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use model::access::{METRICS_RESOURCE, Operation, Resource, ResourceType, UserNam
 
 use super::pattern::literal_prefixes;
 
-/// What a request needs. The name is empty where the kind has none.
+/// A right that a request needs. `name` is empty for the kinds that name no resource.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AccessQuestion<'a> {
     pub(super) kind: AccessQuestionKind,
@@ -16,7 +16,7 @@ pub(super) struct AccessQuestion<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AccessQuestionKind {
-    /// To be authenticated, or anonymous with some grant.
+    /// The client is authenticated, or some rule grants anonymous clients a right.
     Admission,
     Operation(Operation, ResourceType),
     /// The operation on at least one resource of the type.
@@ -33,7 +33,8 @@ pub(super) enum AccessQuestionKind {
     Metrics,
     /// Describe on the cluster in order to see its users, which the tag `monitoring` does not allow.
     Users,
-    /// Write on a queue as the destination of a binding, which permissions tell from sending to it.
+    /// Write on a queue as the destination of a binding. RabbitMQ's permissions distinguish this from sending to the
+    /// queue.
     BindQueue,
     /// To open the vhost (Read), or to send direct replies in it (Write). Only a user that has an AMQP account and no
     /// rule on any topic needs a permission for that.
@@ -133,7 +134,7 @@ impl<'a> ClientRights<'a> {
         }
     }
 
-    /// The verdict of the rules; without a matching one, that of `permits`.
+    /// The verdict of the rules or, if no rule matches, of `permits` on the user's AMQP account.
     pub(super) fn allow_or(
         self,
         operation: Operation,
@@ -149,7 +150,7 @@ impl<'a> ClientRights<'a> {
         }
     }
 
-    /// `None` if it is empty.
+    /// The user's AMQP tags and permissions; `None` if the client is anonymous or the account is empty.
     pub(super) fn account(self) -> Option<&'a AmqpAccount> {
         Some(&*self.state.user(self.user?)?.amqp).filter(|account| !account.is_empty())
     }

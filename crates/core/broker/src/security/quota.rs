@@ -1,7 +1,7 @@
 //! Token buckets for client quotas (KIP-13, KIP-124, KIP-599).
 //!
-//! As in Kafka, the parts that the matching entity names decide who shares a bucket: all clients of a user share a
-//! user's quota, also the default one, and all users share the quota of a client id.
+//! As in Kafka, the parts that the matching quota entity names decide who shares a bucket. All clients of a user share
+//! that user's quota, even if it is the default user quota, and all users share the quota of a client id.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -18,7 +18,7 @@ pub(super) const THROTTLE_MAX: Duration = Duration::from_secs(30);
 /// Usage that would take longer to pay off is forgiven.
 const DEBT_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// A sweep keeps this many buckets that no session holds, and the next sweep follows this many new buckets.
+/// How many unused buckets, held by no session, a sweep keeps. Also how many new buckets trigger the next sweep.
 const UNUSED_BUCKETS_MAX: usize = 5000;
 
 /// A token bucket, stored as the time at which it is full again.
@@ -29,7 +29,7 @@ pub(super) struct QuotaBucket {
 }
 
 impl QuotaBucket {
-    /// Takes `amount` even if that overdraws the bucket, and returns the time until it is overdrawn no longer.
+    /// Takes `amount` even if that overdraws the bucket, and returns the time until it is no longer overdrawn.
     pub(super) fn charge(&self, amount: u64, now: Instant) -> Duration {
         let rate = self.rate.get();
         let (per_second, burst_seconds) = match self.key {
@@ -90,7 +90,8 @@ impl QuotaBuckets {
 }
 
 impl QuotaBucketTable {
-    /// Drops the fullest unused buckets, so that a client cannot shed its debt by inventing client ids.
+    /// Drops surplus unused buckets, fullest first. The most overdrawn buckets stay, so that a client cannot escape its
+    /// throttling by inventing client ids.
     fn sweep(&mut self) {
         let mut unused: Vec<(Instant, u64)> = (self.buckets.iter())
             .filter(|(_, bucket)| Arc::strong_count(bucket) == 1)

@@ -23,7 +23,7 @@ pub(super) struct SharedRefresh {
 
 #[derive(Default)]
 struct RefreshProgress {
-    /// The number of the last one that has finished.
+    /// The number of the last refresh that has finished.
     finished: u64,
     not_before: Option<Instant>,
 }

@@ -24,7 +24,7 @@ pub(super) struct FindingKey {
     pub(super) kind: FindingKind,
     pub(super) principal: Principal,
     pub(super) host: Option<IpAddr>,
-    /// Escaped and bounded.
+    /// The description of the event, escaped and limited in length.
     pub(super) detail: String,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct FindingCounter {
     pub(super) key: FindingKey,
     pub(super) audited: AuditRepeats,
     remedy: Mutex<String>,
-    /// What the rules did not allow.
+    /// The access check that the rules did not allow, and the name of its resource.
     question: OnceLock<(AccessQuestionKind, String)>,
     first: Timestamp,
     last_ms: AtomicI64,
@@ -47,12 +47,14 @@ impl FindingCounter {
         self.count.fetch_add(1, Relaxed);
     }
 
-    /// Whether the report has dropped it for a newer one. If so, ask the report again.
+    /// Whether the report has dropped this finding to make room for a newer one. If so, the holder must get a new entry
+    /// from the report.
     pub(super) fn is_dropped(&self) -> bool {
         self.is_dropped.load(Relaxed)
     }
 
-    /// Keeps the question, so that it can be asked again. A longer name is cut in the key, which others then share.
+    /// Keeps the question, so that it can be evaluated again after the rules change. Skips a long name: the finding's
+    /// key truncates it, so the finding may stand for other names too.
     pub(super) fn set_question(&self, question: AccessQuestion<'_>) {
         if question.name.len() < NAME_BYTES_MAX {
             (self.question).get_or_init(|| (question.kind, question.name.to_owned()));
@@ -90,7 +92,7 @@ pub(super) struct SecurityReport(Mutex<FindingTable>);
 #[derive(Default)]
 struct FindingTable {
     by_key: BTreeMap<FindingKey, Arc<FindingCounter>>,
-    /// Oldest first; never empty.
+    /// The findings of each host, oldest first. No queue is empty.
     by_network: BTreeMap<Option<IpAddr>, VecDeque<Arc<FindingCounter>>>,
     dropped: u64,
 }
@@ -129,8 +131,9 @@ impl SecurityReport {
         counter
     }
 
-    /// The findings, sorted by kind, principal and host, and how many were dropped. An open cluster's are a forecast,
-    /// without the requests that the rules allow by now; a closed one's are a history.
+    /// The findings, sorted by kind, principal and host, and how many were dropped. In an open cluster they predict
+    /// what closing would refuse, so requests that the rules now allow are left out. In a closed cluster they are a
+    /// history, and all are returned.
     pub(super) fn findings(&self, state: &AccessState) -> (Vec<Finding>, u64) {
         let table = self.0.lock();
         let counters = table.by_key.values();
@@ -142,7 +145,7 @@ impl SecurityReport {
 }
 
 impl FindingTable {
-    /// Drops the oldest finding of the host that has most, so that a flood displaces only its own.
+    /// Drops the oldest finding of the host that has the most, so that a flooding host displaces only its own findings.
     fn drop_one(&mut self) {
         let largest = self.by_network.iter_mut().max_by_key(|(_, findings)| {
             let oldest = findings.front().map(|finding| finding.first);

@@ -21,10 +21,10 @@ pub struct SaslExchange {
     expected: SaslExpectation,
 }
 
-/// The client's next message.
+/// The message that the client must send next.
 enum SaslExpectation {
     ScramFirst(ScramMechanism),
-    /// With the login that a right proof gives.
+    /// Holds the challenge, and the login that results if the client's proof is correct.
     ScramFinal(Box<(ScramChallenge, Result<UserLogin, LoginFailure>)>),
     Plain,
     Bearer,
@@ -35,7 +35,7 @@ enum SaslExpectation {
 #[allow(missing_docs)]
 #[derive(Debug)]
 pub enum SaslStep {
-    /// Send this and pass the client's next message.
+    /// Send these bytes, and pass the client's next message to `SaslExchange::step`.
     Continue(Vec<u8>),
     /// Send `reply`; the client is logged in.
     Done { reply: Vec<u8>, caller: Caller },
@@ -104,7 +104,8 @@ impl SaslExchange {
             }
             SaslExpectation::ScramFinal(pending) => {
                 let (challenge, login) = *pending;
-                // Also for a decoy, and every failure looks alike: the client must not learn whether the user exists.
+                // Verify the proof even for a decoy, and make every failure look alike: the client must not learn
+                // whether the user exists.
                 let reply = challenge.finish(message);
                 let login = login?;
                 let reply =

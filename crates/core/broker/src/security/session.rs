@@ -23,11 +23,12 @@ use super::{AccessDenied, BrokerSecurity, ClientOrigin, LoginError};
 pub(super) struct ClientSession {
     pub(super) security: Arc<BrokerSecurity>,
     pub(super) principal: Principal,
-    /// In canonical form.
+    /// The client's address, in canonical form.
     pub(super) host: Option<IpAddr>,
     /// `None` unless the client is connected to one of this broker's ports.
     origin: Option<ClientOrigin>,
-    /// False for a client whose own broker charges it.
+    /// Whether this broker charges the client's quotas. False for a forwarded request, which the forwarding broker has
+    /// charged.
     pub(super) is_charged: bool,
     pub(super) login: Option<UserLogin>,
     /// Replaces an anonymous session once the user that its certificate names exists here.
@@ -37,7 +38,7 @@ pub(super) struct ClientSession {
 
 #[derive(Default)]
 struct ClientSessionCache {
-    /// Everything else here is at least as new as this.
+    /// The access stamp at the last update. Everything else in the cache is at least as new.
     stamp: Option<AccessStamp>,
     /// The view's `rights_stamp` that `verdicts` and `buckets` belong to.
     rights_stamp: AccessStamp,
@@ -94,7 +95,8 @@ impl ClientSession {
         }
     }
 
-    /// The session for the next request. A client may connect before this broker has applied its user's creation.
+    /// The session for the next request. An anonymous session is replaced once its certificate's user exists here,
+    /// because a client may connect before this broker has applied the creation of that user.
     pub(super) fn current(self: &Arc<Self>) -> &Arc<Self> {
         if self.principal != Principal::Anonymous {
             return self;
@@ -158,7 +160,7 @@ impl ClientSession {
         }
     }
 
-    /// The verdict of the rules on this resource, whatever it is derived from.
+    /// The verdict of the rules on this resource alone, ignoring the sources of an error topic.
     fn may_alone(&self, question: AccessQuestion<'_>, checks_expiry: bool) -> bool {
         let mut cache = self.cache();
         if self.check_alive_in(&cache, checks_expiry).is_err() {
@@ -176,8 +178,8 @@ impl ClientSession {
         is_allowed
     }
 
-    /// The verdict. What the rules do not allow is reported, and in a closed cluster audited and refused.
-    /// `Ok(true)`: reported, but not refused.
+    /// Checks a right. A request that the rules do not allow is reported, and a closed cluster also audits and refuses
+    /// it. Returns `Ok(true)` if the request was reported but not refused.
     pub(super) fn check(
         &self,
         question: AccessQuestion<'_>,
@@ -338,12 +340,13 @@ impl ClientSession {
         }
     }
 
-    /// `state` may be newer than the cache, and have another user of the same name: so the login is checked again.
+    /// Whether the rules allow the request. Checks the login again, because `state` may be newer than the cache and
+    /// have a different user of the same name.
     fn allows(&self, state: &AccessState, question: AccessQuestion<'_>) -> bool {
         self.revoked(state).is_none() && self.rights(state).allow(question)
     }
 
-    /// `None` if the rules allow it.
+    /// The error and the finding for a request that the rules do not allow; `None` if they allow it.
     fn refusal(
         &self,
         verdicts: &mut VerdictCache,

@@ -1,5 +1,5 @@
-//! Session tokens: a user exchanges a password, a token or a JWT for a token that does not outlive it. The console keeps
-//! one in its cookie.
+//! Session tokens: a user exchanges a password, a token or a JWT for a token that does not outlive it. The console
+//! keeps a session token in its cookie.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub struct PasswordLogin {
 pub struct TokenLogin {
     pub(super) user: UserName,
     pub(super) password_serial: u64,
-    /// `None` for a JWT, which cannot be revoked.
+    /// The id of the presented token. `None` for a JWT, which cannot be revoked.
     pub(super) parent: Option<TokenId>,
     pub(super) expires: Option<Timestamp>,
 }
@@ -94,7 +94,7 @@ impl Broker {
             .change_access(caller, AccessChange::DeleteToken(id))
             .await
         {
-            // It may have ended meanwhile.
+            // The token may have been removed meanwhile, which counts as success.
             Ok(_) | Err(AccessChangeError::Refused(AccessRefusal::UnknownToken(_))) => Ok(true),
             Err(error) => Err(error),
         }

@@ -13,7 +13,8 @@ use crate::Broker;
 const WARNINGS_MAX: usize = 100;
 
 impl Broker {
-    /// One sentence for each such rule or user. Beyond 100, the last one counts the rest.
+    /// One sentence for each rule or user that does less, or more, than it seems to. After 100 warnings, a final entry
+    /// counts the rest.
     pub fn access_warnings(&self) -> Vec<String> {
         let (state, has_issuer) = (self.access_state(), self.has_jwt_issuer());
         let mut previous = None;
@@ -34,8 +35,8 @@ impl Broker {
         warnings
     }
 
-    /// Why rules and quotas for this user would miss the client that they are meant for: it is named by a certificate's
-    /// subject, and no user of that name can log in by a password, a token or a JWT.
+    /// Why rules and quotas for this user would not apply to the intended client, if they would not. That is the case
+    /// if the name is a certificate's subject, and no user of that name can log in with a password, a token or a JWT.
     pub fn why_not_a_user(&self, user: &UserName) -> Option<String> {
         of_subject(&self.access_state(), user, self.has_jwt_issuer())
     }
@@ -80,7 +81,8 @@ fn of_rule(state: &AccessState, rule: &AccessRule) -> Option<String> {
     ))
 }
 
-/// An older broker removes a rule without its mark. No list shows that mark, yet it may keep anonymous clients admitted.
+/// Warns of a topics-only mark whose rule is gone, which happens when an older broker removes the rule. No list shows
+/// the mark, yet it may keep anonymous clients admitted.
 fn of_mark(state: &AccessState, mark: &AccessRule) -> Option<String> {
     let name = WILDCARD.to_owned();
     if state.has_rule(&AccessRule {
@@ -112,7 +114,7 @@ fn is_administrator(state: &AccessState, grantee: &Grantee) -> bool {
         })
 }
 
-/// Users of whose password a Kafka tool has replaced only one credential.
+/// Warns of users for whom a Kafka tool has replaced the password of only one SCRAM mechanism.
 fn of_passwords(state: &AccessState) -> impl Iterator<Item = String> {
     state.users().filter_map(|(name, user)| {
         let kept = user.scram.iter().find(|one| is_salted_here(one))?;

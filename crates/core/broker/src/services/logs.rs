@@ -1,6 +1,7 @@
 //! Lets a service read and write any partition at its leader, over the peer transport. It checks no rights.
 //!
-//! A head is `u8 48`, then the call or its reply in postcard, by position. Batches travel as bodies.
+//! The head of a peer call is `u8 48`, then the call or its reply in postcard, which encodes fields by position.
+//! Batches travel as the call's bodies.
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
@@ -31,10 +32,10 @@ const FORMAT: u8 = 48;
 pub(crate) const LOG_CALLS: RangeInclusive<u8> = FORMAT..=63;
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a call checks that its broker still leads.
+/// How often a pending call checks that the called broker still leads the partition.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A partition of one incarnation of a topic.
+/// Identifies a partition. The topic id distinguishes a recreated topic from an earlier one of the same name.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogAddress {
@@ -68,23 +69,24 @@ pub enum LogBound {
     RecordFrom(Offset),
 }
 
-/// The terms of an append.
+/// The conditions under which batches are appended.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum AppendTerms {
-    /// Only at this offset. What stops or deletes something must pass on a full disk.
+    /// Append only at this offset. Set `is_freeing` for a record that stops or deletes something, and so must be
+    /// written even when the disk is too full for producers.
     #[allow(missing_docs)]
     At { offset: Offset, is_freeing: bool },
-    /// In this transaction, whose coordinator has added the partition.
+    /// Append as part of this transaction, whose coordinator has already added the partition.
     In(TransactionNumber),
 }
 
 /// Why a call to a partition's leader has failed.
 #[derive(Clone, Debug, Error, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogCallError {
-    /// It may pass later. An append may have taken effect.
+    /// The call may succeed later. An append may have taken effect.
     #[error("{0}")]
     Unavailable(String),
-    /// It has had no effect, and would fail again. The text quotes no record.
+    /// The call has had no effect, and would fail again. The text quotes no record.
     #[error("{0}")]
     Refused(String),
     /// The log starts at this later offset.
@@ -93,7 +95,7 @@ pub enum LogCallError {
     /// The log ends at this earlier offset.
     #[error("the log ends at offset {0}")]
     AboveEnd(Offset),
-    /// Another append was first.
+    /// Another append has taken the expected offset.
     #[error("the log has moved on")]
     MovedOn,
     /// The leader's disk is full. The batch is not written.
@@ -157,7 +159,8 @@ impl Broker {
         found.is_ok_and(|it| it.topic_id() == log.id && it.partition.group.serves())
     }
 
-    /// Reads without waiting. The first batch comes whole. A leader that has just been replaced may report an earlier end.
+    /// Reads committed batches from the partition's leader, without waiting. The first batch is returned whole. A
+    /// leader that has just been replaced may report a stale end.
     #[boxed]
     pub async fn read_log(
         &self,
@@ -169,7 +172,7 @@ impl Broker {
             .await
     }
 
-    /// Waits for a few seconds at most, and returns whether a read from this offset would move on.
+    /// Waits up to a few seconds for new records, and returns whether a read from `from` would make progress.
     #[boxed]
     pub async fn wait_for_log(&self, log: &LogAddress, from: Offset) -> Result<bool, LogCallError> {
         Ok(self
@@ -294,7 +297,7 @@ impl PeerService for LogPeerService {
     }
 }
 
-/// Without `bytes_max` it waits, and returns no batch.
+/// Serves a read. Without `bytes_max`, it waits for records instead, and returns only the offsets.
 async fn read(
     broker: &Arc<Broker>,
     log: LogAddress,
@@ -351,7 +354,7 @@ async fn find(broker: &Broker, log: &LogAddress, bound: LogBound) -> LogCallResu
             .ok_or_else(unanswered)?;
         found.map_err(|error| LogCallError::Unavailable(error.to_string()))
     };
-    // First, so that a record that arrives during the search is not passed.
+    // Get the end first. If the search finds nothing, a later end could skip a record that arrived during the search.
     let end = offset_at(OffsetAt::Latest)
         .await?
         .ok_or_else(unanswered)?

@@ -1,8 +1,8 @@
 //! Routes the calls between brokers to their services, by the first byte of the head.
 //!
 //! Each service numbers its formats within its own range of that byte. The queues have 0 to 15, transactions 16 to 31,
-//! compaction 32 to 47, the calls to logs 48 to 63, transforms 64 to 79, announced log starts 232,
-//! the new beginning of lost logs 240.
+//! compaction 32 to 47, reads and writes of logs 48 to 63, and transforms 64 to 79. Announcements of log starts use
+//! 232, and the restart of lost logs uses 240.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;

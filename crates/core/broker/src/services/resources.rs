@@ -17,7 +17,7 @@ impl Broker {
         &self.clock
     }
 
-    /// The groups, the disk and the calls to other brokers' services.
+    /// The replication layer, which has the Raft groups, the disk and the calls to other brokers' services.
     pub fn replication(&self) -> &Replication {
         &self.replication
     }
@@ -42,7 +42,7 @@ impl Broker {
         self.metadata.applied()
     }
 
-    /// Waits until all acknowledged metadata changes are applied here. Returns false if that is not certain in time.
+    /// Waits until all acknowledged metadata changes are applied here. Returns false if that is not confirmed in time.
     #[boxed]
     pub async fn catch_up_metadata(&self, within: Duration) -> bool {
         self.metadata.catch_up(within).await

@@ -1,4 +1,4 @@
-//! The local replica of a service's state group, from before it is open.
+//! The slot that holds the local replica of a service's state group. The slot exists before the group is open.
 
 use metadata::ClusterState;
 use parking_lot::Mutex;
@@ -7,10 +7,10 @@ use tokio::sync::SetOnce;
 
 use crate::StateGroupId;
 
-/// When a state group comes to exist.
+/// When a state group is founded.
 #[derive(Clone, Copy, Debug)]
 pub enum StateGroupFounding {
-    /// With the cluster.
+    /// When the cluster forms.
     WithCluster,
     /// Once the metadata satisfies this condition. Until then the group costs nothing and readiness ignores it.
     OnFirstUse(fn(&ClusterState) -> bool),
@@ -26,7 +26,7 @@ pub struct StateGroupSlot<M: StateMachine> {
 }
 
 impl<M: StateMachine> StateGroupSlot<M> {
-    /// An empty slot. `description` names the group in reports of readiness, as "the topology of queues" does.
+    /// An empty slot. `description` names the group in readiness reports, for example "the topology of queues".
     pub fn new(id: StateGroupId, description: &'static str, founding: StateGroupFounding) -> Self {
         Self {
             id,

@@ -1,4 +1,4 @@
-//! The seam through which the schema registry validates records.
+//! The interface through which the schema registry validates records.
 
 use std::sync::Weak;
 
@@ -20,14 +20,14 @@ pub trait BatchValidator: Send + Sync {
 }
 
 impl StartingBroker {
-    /// Sets the validator. Without one, such topics take no records.
+    /// Sets the validator. Without one, topics with a `schema.validation` config accept no records.
     pub fn set_validator(&mut self, validator: Weak<dyn BatchValidator>) {
         self.services.validator = Some(validator);
     }
 }
 
 impl Broker {
-    /// Checks a batch against its topic's schemas, as its leader does.
+    /// Checks a batch against its topic's schemas, as the partition's leader does before it appends the batch.
     #[boxed]
     pub async fn validate_schemas(
         &self,

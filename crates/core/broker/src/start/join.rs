@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The metadata command that registers a broker's start. A new broker proposes it to get a replica id (see
-/// [`registered_replica`]); one that has an id passes it as `existing_replica`.
+/// [`registered_replica`]). A broker that already has a replica id passes it as `bears`.
 ///
 /// # Errors
 /// An address is too long to be stored.
@@ -132,7 +132,8 @@ impl Broker {
         Ok(())
     }
 
-    /// Checks that the cluster has the promised id. The first metadata leader sets it.
+    /// Checks that the metadata has the cluster id that this broker expects. If the cluster has not formed yet, an
+    /// initial broker that leads the metadata forms it.
     async fn ensure_formed(&self) -> Result<(), JoinFailure> {
         let (cluster, founders) = match self.settings.formation {
             Formation::Alone => return Ok(()),
@@ -162,7 +163,8 @@ impl Broker {
             None => {}
         }
         let status = self.metadata.status();
-        // The previous run's leader is still named until another is elected.
+        // The status keeps naming the leader from before the restart until another is elected, so check that it is
+        // reachable.
         let is_there = |leader: &ReplicaId| {
             *leader == self.replica() || self.gossip.replicas().contains(leader)
         };
@@ -211,7 +213,7 @@ impl Broker {
         }
     }
 
-    /// Waits until the registration is applied here: what was applied before it is known then, too.
+    /// Waits until the registration is applied here, which implies that all earlier commands are applied too.
     async fn wait_for_registration(&self) -> Result<(), JoinFailure> {
         let identity = &self.settings.identity;
         let is_known = || {

@@ -19,7 +19,8 @@ const METADATA: StateGroupId = StateGroupId {
 /// Opens the metadata group.
 ///
 /// # Errors
-/// [`StartError::Metadata`], naming file and byte where it is damaged and this broker is alone.
+/// [`StartError::Metadata`] if the group cannot be opened. For damage on a standalone broker, it names the file and
+/// byte.
 pub(super) async fn open(
     replication: &Arc<Replication>,
     gossip: &Arc<dyn ClusterGossip>,
@@ -30,8 +31,8 @@ pub(super) async fn open(
     opened.map_err(|reason| StartError::Metadata { reason })
 }
 
-/// Refuses partitions without metadata: they would be deleted as leftovers, and a newly bootstrapped metadata group
-/// would vote without its lost state.
+/// Refuses to start if the directory has partitions but no metadata. The partitions would be deleted as leftovers, and
+/// a newly bootstrapped metadata group would vote without its lost state.
 async fn check_not_lost(replication: &Arc<Replication>) -> Result<(), StartError> {
     let partitions = stored_groups(replication).await?.len();
     let shared = replication.clone();

@@ -1,4 +1,4 @@
-//! Opens the local replica of a state group (the metadata or a service's). One that is damaged or in doubt is
+//! Opens the local replica of a state group (the metadata or a service's). A replica that is damaged or in doubt is
 //! first restored from the reachable peers, without a timeout.
 
 use std::path::Path;
@@ -17,21 +17,21 @@ use crate::{Broker, Formation};
 /// How often to check whether a repair has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A state group by its reserved number and its name.
+/// Identifies a state group by its reserved number and its name.
 #[derive(Clone, Copy, Debug)]
 pub struct StateGroupId {
     /// Unique among all state groups: 0 is the metadata, 1 to 3 the coordinators, 4 the topology.
     pub number: u16,
-    /// Its name on the disk and in the log.
+    /// The group's name in the data directory and in log messages.
     pub name: &'static str,
 }
 
 impl Broker {
-    /// Opens the local replica of a service's state group. `founders` are its first voters, unless it was founded with
-    /// the cluster.
+    /// Opens the local replica of a service's state group. `founders` are the group's first voters, or `None` for a
+    /// group that was founded with the cluster.
     ///
     /// # Errors
-    /// A text, naming file and byte where it is damaged and this broker is alone.
+    /// Why the group cannot be opened. For damage on a standalone broker, the text names the file and byte.
     pub async fn open_state_group<M: StateMachine>(
         &self,
         id: StateGroupId,
@@ -42,7 +42,7 @@ impl Broker {
     }
 }
 
-/// Like [`Broker::open_state_group`], also before there is a broker.
+/// Like [`Broker::open_state_group`], but usable before the `Broker` exists.
 pub(super) async fn open<M: StateMachine>(
     replication: &Arc<Replication>,
     gossip: &Arc<dyn ClusterGossip>,
@@ -74,7 +74,7 @@ pub(super) async fn open<M: StateMachine>(
     }
 }
 
-/// How the group begins where it has no files here.
+/// Whether this replica founds the group or joins it, if it has no files yet.
 fn group_start(
     replica: ReplicaId,
     formation: Formation,

@@ -23,10 +23,11 @@ pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(50);
 /// How long to wait for a committed change to be applied locally.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// After this long, clients are served from the local metadata.
+/// How long a refresh waits to catch up with the metadata leader. After that, clients are served from the local
+/// metadata.
 const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The one step by which a cluster's format rises.
+/// The command that raises a cluster's metadata format, always straight to the newest version.
 const RAISE_FORMAT: Command = Command::RaiseFormat(RaisedFormat(FORMAT_VERSION));
 
 impl Broker {
@@ -36,7 +37,7 @@ impl Broker {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
         let answer = loop {
             match self.change_once(&command).await {
-                // Nothing was proposed: between two leaders there is none for a moment.
+                // Nothing was proposed, so a retry is safe. The group has no leader for a moment during an election.
                 Err(ChangeError::NotLeader { .. } | ChangeError::NoQuorum)
                     if Instant::now() < deadline =>
                 {
@@ -49,11 +50,11 @@ impl Broker {
         Ok(answer)
     }
 
-    /// Proposes a command that another broker has encoded, and returns the encoded answer: test clusters register a
-    /// new broker with it ([`crate::registration`]). A real one sends the command as a peer request.
+    /// Proposes a command that another broker has encoded, and returns the encoded answer. Test clusters use this to
+    /// register a new broker ([`crate::registration`]); a real broker sends the command as a peer request.
     ///
     /// # Errors
-    /// [`ChangeError`], where there is no answer.
+    /// [`ChangeError`] if the metadata group gave no answer.
     #[boxed]
     pub async fn propose_for_another(&self, command: Bytes) -> Result<Bytes, ChangeError> {
         if self.is_stopping() {
@@ -68,19 +69,21 @@ impl Broker {
         proposed.map_err(|error| self.change_error(error))
     }
 
-    /// As [`Broker::change`], but tries once, and does not wait for it to show here.
+    /// Like [`Broker::change`], but tries only once, and does not wait until the command is applied here.
     pub(crate) async fn change_once(&self, command: &Command) -> Result<CommandReply, ChangeError> {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
         let is_first = matches!(command, Command::FormClosedCluster(_));
         if !is_first && command.least_version() > self.metadata_version() {
-            // Before that, the local metadata may lack brokers, or the format that the cluster has.
+            // Before registration, the local metadata may lack some brokers, or show an older format than the cluster
+            // has.
             if !self.is_registered() {
                 return Err(ChangeError::NoQuorum);
             }
             self.check_all_read(command.least_version())?;
-            // Only a command that has an effect ends the way back to the last release.
+            // Raising the format rules out a downgrade to the previous release, so first check on a copy that the
+            // command would be accepted.
             let trial = || self.state(Clone::clone).apply(command).map(drop);
             if trial().is_err() {
                 self.refresh_metadata().await;
@@ -115,8 +118,8 @@ impl Broker {
         Ok(answer?)
     }
 
-    /// Checks that the cluster has this format version, or can be raised to the newest: a replica stops at a command
-    /// that it cannot read.
+    /// Checks that the cluster has the format version `needed`, or that every broker reads the newest version so that
+    /// the format can be raised. A replica stops at a command that it cannot read.
     pub(crate) fn check_all_read(&self, needed: u8) -> Result<(), ChangeError> {
         // Once the metadata has this version, older brokers are refused.
         if needed <= self.metadata_version() {
@@ -152,8 +155,8 @@ impl Broker {
         })
     }
 
-    /// Raises a format below this version to the newest, for good. Fails while a broker is older or down. On a
-    /// follower, [`Broker::metadata_version`] may show it only a moment later.
+    /// Raises the metadata format to the newest version, irreversibly, if it is below `version`. Fails while a broker
+    /// is older or down. On a follower, [`Broker::metadata_version`] may show the new version only a moment later.
     #[boxed]
     pub async fn require_format(&self, version: u8) -> Result<(), ChangeError> {
         if self.metadata_version() < version {
@@ -174,7 +177,8 @@ impl Broker {
         self.metadata.catch_up(REFRESH_WAIT_MAX).await;
     }
 
-    /// Waits (bounded) until a command that was applied elsewhere shows here: until it would change nothing.
+    /// Waits up to `APPLIED_WAIT_MAX` until a command that the leader has applied is applied here too. That is the case
+    /// once applying it again to a copy of the local state would change nothing.
     async fn applied_here(&self, command: &Command) {
         if self.metadata.status().serves {
             return;
@@ -193,7 +197,7 @@ impl Broker {
         }
     }
 
-    /// Waits until `holds` is true of the locally applied metadata. False if it is not in time.
+    /// Waits until `holds` is true of the locally applied metadata. Returns false on a timeout.
     pub(crate) async fn await_metadata(&self, within: Duration, holds: impl Fn() -> bool) -> bool {
         let (mut applied, deadline) = (self.metadata.applied(), Instant::now() + within);
         loop {
@@ -236,7 +240,7 @@ impl Broker {
         self.state(|state| state.topics().cloned().collect())
     }
 
-    /// The same for the topics with a moving partition.
+    /// The topics with a moving partition, to visit without the metadata's lock.
     pub(crate) fn moving_topics(&self) -> Vec<Arc<Topic>> {
         self.state(|state| state.moving_topics().cloned().collect())
     }

@@ -13,11 +13,11 @@ use replication::StateMachine;
 use super::changed_topics::ChangedTopics;
 use crate::security::AppliedAccess;
 
-/// Applies commands to the state.
+/// The state machine of the metadata group.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterMachine {
     state: ClusterState,
-    /// Follows `state`.
+    /// The access state for the sessions, republished whenever it changes in `state`.
     access: Arc<AppliedAccess>,
     changed: Mutex<ChangedTopics>,
 }
@@ -38,7 +38,8 @@ impl ClusterMachine {
         self.access.clone()
     }
 
-    /// Whether a command must pass on a full disk: it is part of a start, or an operator needs it to free space.
+    /// Whether a command must be accepted on a full disk, because a broker needs it to start or an operator needs it to
+    /// free space.
     pub(crate) fn frees_space(command: &[u8]) -> bool {
         Command::decode(command).is_ok_and(|command| match command {
             Command::CreateTopic(_)

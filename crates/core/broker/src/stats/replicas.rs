@@ -15,7 +15,7 @@ use crate::{Broker, Explain, PartitionError};
 pub struct TopicReplicas {
     pub id: TopicId,
     pub name: TopicName,
-    /// Whether it belongs to the queues or to another service.
+    /// Whether the topic belongs to the queues or to another service.
     pub is_internal: bool,
     /// Sorted by partition, without those that are still being opened.
     pub replicas: Vec<ReplicaStats>,
@@ -26,20 +26,20 @@ pub struct TopicReplicas {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaStats {
     pub partition: PartitionIndex,
-    /// Whether it leads and its offsets are certain.
+    /// Whether the replica leads and may answer clients, so that its offsets are current.
     pub serves: bool,
     pub log_start: Offset,
     /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
     /// The offset below which no transaction is open.
     pub last_stable: Offset,
-    /// The bytes of its log.
+    /// The size of the replica's log, in bytes.
     pub bytes: u64,
     /// The largest timestamp in the segments that have readable records.
     pub last_record: Option<Timestamp>,
-    /// Why it has stopped or could not be opened.
+    /// Why the replica has stopped or could not be opened.
     pub stopped: Option<String>,
-    /// `None` unless it is or was compacted.
+    /// The progress of compaction; `None` unless the partition is or was compacted.
     pub cleaning: Option<CleaningStats>,
 }
 
@@ -48,11 +48,11 @@ pub struct ReplicaStats {
 pub struct CleaningStats {
     /// The first offset that is neither compacted nor deleted.
     pub dirty_from: Offset,
-    /// The bytes from there on.
+    /// The bytes from `dirty_from` to the end of the log.
     pub dirty_bytes: u64,
-    /// For how long the cleaner has had work left on one order.
+    /// How long the cleaner has had unfinished work on its current order to clean.
     pub behind_for: Duration,
-    /// What that work waits for, or why it failed.
+    /// What the cleaner is waiting for, or why it failed.
     pub problem: Option<String>,
 }
 
@@ -96,7 +96,8 @@ impl Broker {
         self.local_topics(only).into_iter().map(of_topic).collect()
     }
 
-    /// Sorted by topic and partition. Replicas in doubt are left out: the metadata lists those.
+    /// The local replicas that have stopped or could not be opened, sorted by topic and partition. Replicas in doubt
+    /// are left out, because the metadata lists them.
     pub fn replica_failures(&self) -> Vec<ReplicaFailure> {
         let mut failures = Vec::new();
         for open in self.local_topics(None) {

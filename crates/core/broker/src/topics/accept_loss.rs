@@ -6,12 +6,12 @@ use model::{BrokerId, PartitionIndex, TopicName};
 
 use crate::{Broker, ChangeError};
 
-/// A partition of which a loss is accepted.
+/// A partition whose loss of records is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LossAcceptance {
     /// The partition.
     pub partition: PartitionIndex,
-    /// The brokers whose replicas may start with what is left.
+    /// The brokers whose replicas may start with the records that they still have.
     pub brokers: Vec<BrokerId>,
     /// The known leader. If there is one, it restores the replicas and nothing is lost.
     pub leader: Option<BrokerId>,

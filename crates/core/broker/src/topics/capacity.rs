@@ -8,7 +8,7 @@ use model::{DiskHeadroom, ReplicaId, SpacePriority};
 use crate::gossip::PLENTY_BYTES;
 use crate::{Broker, ChangeError};
 
-/// What an empty replica takes on the disk: its directory, a few small files, and what its log keeps back.
+/// The disk space of an empty replica: its directory, a few small files, and the space that its log reserves.
 const REPLICA_DISK_BYTES: u64 = 32 << 10;
 
 impl Broker {
@@ -31,7 +31,7 @@ impl Broker {
                 )
             } else {
                 let load = self.gossip.load(broker).unwrap_or_default();
-                // Headroom is reported only up to a limit.
+                // A broker reports at most `PLENTY_BYTES` of headroom, so use its free bytes at that limit.
                 let short = load.headroom.map(writable).filter(|it| *it < PLENTY_BYTES);
                 (load.replicas_max, short.or(load.free_bytes))
             };

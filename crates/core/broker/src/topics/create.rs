@@ -20,7 +20,8 @@ use crate::{Broker, ChangeError};
 /// How long creation waits for the initial brokers to register before it returns a retryable error.
 pub const BROKERS_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// How long creation waits for the new partitions' leaders. Earlier requests get a retryable error.
+/// How long creation waits for the new partitions' leaders. A request to a partition that has no leader yet gets a
+/// retryable error.
 const LEADERS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 const LEADERS_RETRY: Duration = Duration::from_millis(5);
@@ -34,7 +35,7 @@ impl Broker {
     /// Creates a topic, and waits until its local partitions are open.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] where it breaks a rule.
+    /// [`ChangeError::Refused`] if the metadata rejects the topic.
     #[boxed]
     pub async fn create_topic(&self, wanted: CreateTopic) -> Result<TopicCreation, ChangeError> {
         let name = wanted.name.as_str();
@@ -60,8 +61,8 @@ impl Broker {
         Ok(TopicCreation { topic, warning })
     }
 
-    /// Places the topic, proposes it, and waits until it shows in the table. Until the deadline it waits for the
-    /// cluster's first brokers to register, where they are needed.
+    /// Places the topic, proposes it, and waits until it is in the topic table. If the placement needs initial brokers
+    /// that have not registered yet, waits for them until `deadline`.
     #[boxed]
     pub(crate) async fn propose_topic(
         &self,
@@ -75,8 +76,8 @@ impl Broker {
         Ok(warning)
     }
 
-    /// Proposes the command that `plan` makes of the metadata and a new topic id, and waits until it is applied here.
-    /// Until the deadline it waits for the cluster's first brokers; [`BROKERS_WAIT_MAX`] is usual.
+    /// Proposes the command that `plan` builds from the metadata and a new topic id, and waits until it is applied
+    /// here. Waits until `deadline`, usually [`BROKERS_WAIT_MAX`] from now, for the initial brokers to register.
     #[boxed]
     pub async fn propose_planned(
         &self,
@@ -101,7 +102,7 @@ impl Broker {
         }
     }
 
-    /// Plans a command that creates a topic under a new id. Until the deadline it waits for the cluster's first brokers.
+    /// Plans a command that creates a topic under a new id. Waits until `deadline` for the initial brokers to register.
     async fn plan_placed(
         &self,
         deadline: Instant,

@@ -10,10 +10,10 @@ use crate::{Broker, ChangeError};
 
 impl Broker {
     /// Adds partitions until there are `total`, and waits until the local ones are open. `placement` names the brokers
-    /// of each new one; without it they are spread.
+    /// of each new partition; without it, the partitions are spread over the brokers.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] where there are that many, or too many.
+    /// [`ChangeError::Refused`] if the topic already has at least `total` partitions, or `total` exceeds a limit.
     #[boxed]
     pub async fn create_partitions(
         &self,

@@ -7,8 +7,8 @@ use model::{TopicId, TopicName};
 use crate::{Broker, ChangeError};
 
 impl Broker {
-    /// Deletes a topic with all its records; returns the id of the deleted topic. Its files are deleted
-    /// when this returns, unless that takes long.
+    /// Deletes a topic with all its records, and returns its id. Waits a bounded time for the topic's local files to be
+    /// deleted.
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there is no such topic.

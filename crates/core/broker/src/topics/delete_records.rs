@@ -11,8 +11,8 @@ use crate::partitions::LocalPartition;
 use crate::{At, Broker, DeleteRecordsError, PartitionError};
 
 impl Broker {
-    /// Deletes the records below `before`, or all committed ones; returns the log start in force then. Segments
-    /// that hold none but deleted records give their space back.
+    /// Deletes the records below `before`, or all committed records for `None`, and returns the resulting log start.
+    /// Segments that hold only deleted records are removed.
     #[boxed]
     pub async fn delete_records(
         &self,
@@ -34,7 +34,8 @@ impl Broker {
         if self.is_internal(&located.topic.topic) {
             return Err(DeleteRecordsError::InternalTopic);
         }
-        // Confirmed by a quorum: the next two answers need no entry, which a replaced leader could not commit.
+        // Confirm the leadership with a quorum. The two early returns below commit no entry, so nothing else would stop
+        // a replaced leader from answering.
         let high_watermark = located.partition.latest().await?;
         let to = before.unwrap_or(high_watermark);
         if to > high_watermark {
@@ -77,7 +78,7 @@ impl Broker {
         }
     }
 
-    /// Proposes a new log start, with the cutoff for silent producers.
+    /// Proposes a new log start. The entry also carries the cutoff time at which the replicas forget idle producers.
     #[boxed]
     pub async fn move_log_start(
         &self,

@@ -46,8 +46,8 @@ impl Broker {
         self.state(|state| Some(state.topic_named(topic)?.partition_count()))
     }
 
-    /// At most `limit` topics (at least one) whose names begin with `prefix`, from the first after `after`. An internal
-    /// topic is listed only if `prefix` is its whole name.
+    /// Lists at most `limit` topics whose names begin with `prefix` and sort after `after`. A `limit` of 0 counts as 1.
+    /// An internal topic is listed only if `prefix` is its whole name.
     pub fn topics(&self, after: Option<&TopicName>, prefix: &str, limit: usize) -> TopicListing {
         let limit = limit.max(1);
         let (page, more) = self.state(|state| {
@@ -66,7 +66,7 @@ impl Broker {
         }
     }
 
-    /// The topics of these names; `None`: all of them.
+    /// Describes the topics with these names, or all topics for `None`.
     pub fn describe_topics(&self, names: Option<&[TopicName]>) -> TopicLookup {
         let Some(names) = names else {
             let all = self.all_topics();
@@ -114,7 +114,7 @@ impl Broker {
     pub(super) fn describe_planned(&self, index: u32, partition: &Partition) -> PartitionDetails {
         let replicas = self.brokers_of(&partition.replicas);
         let mut removing = self.brokers_of(&partition.removing);
-        // Where only its disk was replaced, a broker's old replica goes and the broker stays.
+        // If only a broker's disk was replaced, its old replica is removed but the broker stays.
         removing.retain(|broker| !replicas.contains(broker));
         let adding: Vec<ReplicaId> = partition.adding().collect();
         PartitionDetails {
@@ -136,7 +136,7 @@ impl Broker {
         }
     }
 
-    /// Adds what is known of the leader, wherever it is.
+    /// Adds the leader, its term and the in-sync set, from the local replica or from gossip.
     fn describe_led(&self, topic: &Topic, planned: PartitionDetails) -> PartitionDetails {
         let group = GroupId::Log {
             topic: topic.id(),
@@ -189,7 +189,7 @@ impl Broker {
             has_current_offsets: status.stopped.is_none() && (status.serves || follows),
             log_start: status.log_start,
             high_watermark: status.high_watermark,
-            // Newer than the last leader's term during an election.
+            // During an election, the local term is newer than the last leader's.
             term: status.term.max(planned.term),
             bytes: partition.bytes(),
             problem: status

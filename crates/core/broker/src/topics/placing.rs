@@ -1,5 +1,5 @@
-//! Placements that are proposed but not applied here yet. Planning counts them, so that concurrently created topics do
-//! not all land on the same brokers.
+//! Tracks replica placements that are proposed but not applied here yet. Planning counts them, so that concurrently
+//! created topics do not all land on the same brokers.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::{Broker, ChangeError};
 #[derive(Debug, Default)]
 pub(crate) struct PendingPlacements(Mutex<BTreeMap<u64, Vec<ReplicaPlacement>>>);
 
-/// A command's placements, which count until this is dropped.
+/// Keeps a command's placements pending until it is dropped.
 pub(crate) struct PlacementGuard<'a> {
     placing: &'a PendingPlacements,
     number: u64,

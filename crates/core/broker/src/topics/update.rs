@@ -14,11 +14,13 @@ use model::TopicName;
 use super::TopicDetails;
 use crate::{Broker, ChangeError};
 
-/// How often an edit of a list is computed before it fails. Each attempt has met another change of the topic's configs.
+/// How often an edit of a list config is attempted before it fails. An attempt is repeated when the topic's configs
+/// have changed concurrently.
 const EDIT_ATTEMPTS_MAX: usize = 16;
 
 impl Broker {
-    /// Sets configs and returns others to their defaults, all or none; in force when this returns.
+    /// Sets the configs in `set` and resets those in `remove` to their defaults, atomically. The change is in force on
+    /// this broker when the call returns.
     ///
     /// # Errors
     /// [`ChangeError::Refused`] where there is no such topic, or a config breaks a rule.
@@ -34,8 +36,8 @@ impl Broker {
             .await
     }
 
-    /// Like [`Broker::update_topic`], and also edits the list configs in `lists`. From metadata format 15 on, no
-    /// concurrent change of them is lost.
+    /// Like [`Broker::update_topic`], and also edits the list configs in `lists`. From metadata format 15 on, a
+    /// concurrent change of those lists is never lost.
     #[boxed]
     pub async fn edit_topic(
         &self,
@@ -57,7 +59,8 @@ impl Broker {
                 set.insert(config.clone(), list);
             }
             let update = self.checked_update(&topic, set, remove.clone())?;
-            // An edit is routine, so it neither fails beside an older broker nor raises the format.
+            // An edit is routine, so it must neither fail beside an older broker nor raise the format. Under an older
+            // format it becomes a plain update.
             let command = match lists.is_empty() || self.metadata_version() < SAFE_DEFAULTS_SINCE {
                 true => Command::UpdateTopicConfigs(update),
                 false => Command::EditTopicConfigs(EditTopicConfigs {
@@ -84,7 +87,7 @@ impl Broker {
             warn_of_configs(&changed, &before);
             return Ok(changed);
         }
-        // The local metadata does not catch up with the quorum's.
+        // Every attempt saw stale configs: the local metadata is not catching up with the quorum.
         Err(ChangeError::NoQuorum)
     }
 
@@ -110,7 +113,7 @@ impl Broker {
     }
 }
 
-/// A change of a list config, with its words separated by commas.
+/// A change of a list config. Each variant holds comma-separated words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigListEdit {
     /// Puts the words at the end.
@@ -135,8 +138,8 @@ impl ConfigListEdit {
     }
 }
 
-/// Logs the configs that lack Kafka's effect: Kafka's responses cannot warn. Skips defaults and the values in `before`,
-/// which tools such as MirrorMaker set again and again.
+/// Logs the configs that do not have the effect that they have in Kafka, because Kafka's responses cannot carry a
+/// warning. Skips defaults and the values in `before`, which tools such as MirrorMaker set again and again.
 pub(super) fn warn_of_configs(topic: &TopicDetails, before: &[TopicConfigDescription]) {
     for config in &topic.configs {
         if let Some(reason) = &config.note

@@ -1,4 +1,4 @@
-//! The coordinators' shares of `offsets_memory_max`, and the metrics and the warning that report on them.
+//! Divides `offsets_memory_max` among the coordinators, and reports its use in metrics and a warning.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::coordinators::{COORDINATORS, CoordinatorMachine};
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// One coordinator's limit in bytes. A broker holds the state of all of them.
+/// One coordinator's limit in bytes. The limit is divided because every broker holds the state of all coordinators.
 pub(super) fn share(broker: &Broker) -> u64 {
     broker.settings.offsets_memory_max / COORDINATORS.len() as u64
 }

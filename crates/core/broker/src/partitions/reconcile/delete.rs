@@ -1,8 +1,9 @@
 //! Deletes the files of groups that no longer have a replica here.
 //!
-//! A partition may move back during the deletion, and its leader may learn that first and count on the deleted data. So
-//! the group is stopped first, then the removal is confirmed through the metadata log, and only confirmed groups are
-//! deleted. A partition that returns after the confirmation finds a stopped group that acknowledges nothing.
+//! A partition may move back during the deletion, and its leader may learn of that first and count on the deleted data.
+//! To prevent this, the group is stopped first, then the removal is confirmed through the metadata log, and only
+//! confirmed groups are deleted. A partition that moves back after the confirmation finds a stopped group that
+//! acknowledges nothing.
 
 use futures_util::{StreamExt, stream};
 use metadata::command::ConfirmRemoved;
@@ -42,7 +43,8 @@ impl Reconciler {
     }
 }
 
-/// The partitions whose removal is confirmed; `None` if the command failed. Returned ones soon appear in the metadata.
+/// The partitions whose removal the metadata confirms; `None` if the command failed. The others have moved back, and
+/// will soon appear in the local metadata.
 async fn confirm(
     broker: &Broker,
     doomed: &[(TopicId, PartitionIndex)],
@@ -68,7 +70,7 @@ async fn confirm(
     }
 }
 
-/// Deletes a group's files; returns it where that failed.
+/// Deletes a group's files. Returns the group if that failed and must be retried.
 async fn delete(
     broker: &Broker,
     (topic, partition): (TopicId, PartitionIndex),

@@ -29,7 +29,7 @@ impl ToOpen {
         (self.topic.topic.id(), self.partition)
     }
 
-    /// How the group begins where it has no files here.
+    /// Whether this replica founds the group or joins it, if it has no files yet.
     fn start(&self, here: ReplicaId) -> GroupStart {
         let placed = self.topic.topic.partition(self.partition);
         let founders = placed.map_or(&[][..], |placed| placed.founders());
@@ -40,7 +40,8 @@ impl ToOpen {
         }
     }
 
-    /// Whether it is open without a leader, and should get one soon: its first founder and a quorum are reachable.
+    /// Whether the partition is open without a leader but should get one soon, because its first founder and a quorum
+    /// of the founders are reachable.
     pub(super) fn is_electing(&self, broker: &Broker) -> bool {
         let has_no_leader =
             (self.slot.open()).is_some_and(|local| local.group.leader().0.is_none());
@@ -53,7 +54,7 @@ impl ToOpen {
             && founders.iter().filter(is_there).count() > founders.len() / 2
     }
 
-    /// As of the partition's creation; sets the heartbeat interval.
+    /// The number of replicas per broker when the partition was created. It determines the heartbeat interval.
     fn replicas_per_broker(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
         placed.map_or(0, |placed| placed.replicas_per_broker)
@@ -83,7 +84,8 @@ pub(super) async fn open(broker: &Broker, wanted: &ToOpen) -> bool {
     let topic = &wanted.topic.topic;
     let placed = topic.partition(wanted.partition);
     let lost = placed.and_then(|placed| broker.lost(topic, wanted.partition, placed));
-    // The founders of a lost partition are no quorum, and the log may have begun again without them.
+    // Never found a lost partition's group: its remaining founders are not a quorum, and the log may have begun again
+    // without them.
     let start = match lost {
         Some(_) => GroupStart::Join,
         None => wanted.start(broker.replica()),
@@ -184,7 +186,7 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
     !is_retryable
 }
 
-/// Leaves the replica stopped until it may start.
+/// Marks the replica as in doubt, and leaves it closed until it is readmitted or its loss is accepted.
 fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
     let (topic, partition) = (wanted.topic.topic.name(), wanted.partition);
     await_readmission(broker, &wanted.topic, partition, since);

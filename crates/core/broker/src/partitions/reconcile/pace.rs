@@ -1,8 +1,9 @@
 //! Opens partitions no faster than they elect their first leaders.
 //!
-//! A new replica without a leader ticks, asks for votes and syncs them, again and again while its peers have not opened
-//! theirs. A thousand of those take the cores, the blocking threads and the peers' queues from the heartbeats of older
-//! partitions, whose leaders are then deposed. So all brokers open in the same order, and each waits for the elections.
+//! A new replica without a leader keeps running timers, requesting votes and syncing them for as long as its peers have
+//! not opened their replicas. A thousand such replicas take the cores, the blocking threads and the peers' queues away
+//! from the heartbeats of older partitions, whose leaders are then deposed. All brokers therefore open partitions in
+//! the same order, and each waits for the elections.
 
 use std::time::Duration;
 
@@ -13,10 +14,10 @@ use tokio::time::{Instant, sleep};
 use super::open::{ToOpen, open};
 use crate::Broker;
 
-/// How many new partitions may be without a leader, for each that may be opening.
+/// How many new partitions may be waiting for a leader, as a multiple of `parallel_opens_max`.
 const ELECTIONS_PER_OPEN: usize = 2;
 
-/// After this long a partition no longer holds up others.
+/// How long a partition without a leader may delay the opening of others.
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
 const ELECTION_POLL: Duration = Duration::from_millis(10);
 
@@ -25,7 +26,7 @@ pub(super) async fn open_all(broker: &Broker, mut opening: Vec<ToOpen>, is_paced
     let at_a_time = broker.settings().parallel_opens_max.max(1);
     let (opens, window) = (&Semaphore::new(at_a_time), at_a_time * ELECTIONS_PER_OPEN);
     opening.sort_by_key(ToOpen::group);
-    // No partition waits for the last ones.
+    // The last `window` partitions need not wait for their elections, because no partition is queued behind them.
     let paced = usize::from(is_paced) * opening.len().saturating_sub(window);
     let open_one = |(at, wanted): (usize, ToOpen)| async move {
         let turn = opens.acquire().await;

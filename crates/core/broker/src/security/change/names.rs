@@ -1,6 +1,7 @@
-//! Refuses a new rule, user, role or quota whose name would miss what it is meant for. Stored ones can still be removed.
+//! Refuses a new rule, user, role or quota whose name would not match what its author intends. Entries that are already
+//! stored can still be removed.
 //!
-//! The proposer checks this, so that stored commands replay as they did.
+//! The proposer makes this check, and not the state machine, so that stored commands replay with the same result.
 
 use metadata::{AccessChange, AccessRefusal};
 use model::access::{
@@ -70,7 +71,7 @@ impl Broker {
     }
 }
 
-/// A name that begins or ends in an invisible character looks like another.
+/// Refuses a name that begins or ends with an invisible character, because it looks like a different name.
 fn check_edges(noun: &str, name: &str) -> Result<(), AccessRefusal> {
     let is_invisible = |c: char| {
         c.is_whitespace() || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
