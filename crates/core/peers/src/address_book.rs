@@ -13,9 +13,9 @@ use tokio::sync::watch;
 pub struct RegisteredBroker {
     /// The broker id.
     pub broker: BrokerId,
-    /// The id of its current replica.
+    /// The broker's current replica id.
     pub replica: ReplicaId,
-    /// `host:port` of its peer listener.
+    /// The `host:port` of the broker's peer listener.
     pub peer_address: String,
 }
 
@@ -79,7 +79,7 @@ impl AddressBook {
         self.entries.read().replicas.get(&replica).copied()
     }
 
-    /// A broker's addresses, most likely first.
+    /// A broker's addresses, the one most likely to be current first.
     pub fn addresses_of(&self, broker: BrokerId) -> Vec<String> {
         let entries = self.entries.read();
         let all = [

@@ -2,8 +2,9 @@
 //! removed.
 //!
 //! Anything that reaches the port can invent a broker id, but a joining broker has an unknown id too. A non-member may
-//! also use a member's id. If the member is down, that means a replaced disk. If both ran at the same time, the
-//! non-member is a misconfigured duplicate, and must not displace the member while the member restarts.
+//! also use a member's id. If the member is down, the non-member is that broker with a replaced disk. If both ran at
+//! the same time, the non-member is a misconfigured duplicate, and must not displace the member while the member
+//! restarts.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::{Hello, PeerSettings};
 
-/// The broker of the other end's certificate; `None` in plaintext.
+/// The broker named by the peer's certificate; `None` on a plaintext connection.
 pub(crate) fn certified_broker(socket: &Socket) -> Option<BrokerId> {
     match socket.certificate()? {
         ClientCertificate::Broker(broker) => Some(*broker),
@@ -29,8 +29,8 @@ pub(crate) fn check_certified(certified: Option<BrokerId>, hello: &Hello) -> Res
     }
 }
 
-/// Resolves once a peer with a plain stream accepts the cluster key. A key file can be corrected without a restart, and
-/// nothing else would end that stream.
+/// Resolves once a peer that is connected in plaintext accepts the cluster key. A key file can be corrected without a
+/// restart, and nothing else would end the plaintext stream.
 pub(crate) async fn until_tls_works(
     settings: &PeerSettings,
     broker: BrokerId,
@@ -52,7 +52,7 @@ pub(crate) async fn until_tls_works(
 pub(crate) struct KeyRefusalLog(RefusalLimiter);
 
 impl KeyRefusalLog {
-    /// `reason` names the host but not the port, which differs with each attempt.
+    /// Logs a refusal. `reason` must name the host but not the port, which differs with each attempt.
     pub(crate) fn log(&self, reason: String) {
         if let Some(skipped) = self.0.admit(&reason) {
             tracing::warn!(reason, skipped, "a connection to the peer port was refused");

@@ -1,9 +1,11 @@
-//! Tells a broker that is not registered yet that its cluster is closed.
+//! Tells a broker that is not registered yet that its cluster is *closed*: it enforces access rules, and refuses peers
+//! without the cluster key.
 //!
 //! A broker on a new or restored disk would otherwise accept plaintext peers and relay their requests over its own
 //! authenticated streams. Each TLS stream repeats the `Hello` when [`Hello::is_closed`] may have changed; versions that
-//! would reject a second `Hello` have no TLS. A report ends `forget_after` later than the last stream that made it, so
-//! one from just before an opening does not keep a broker from peers without the cluster key.
+//! would reject a second `Hello` have no TLS. A report expires `forget_after` after the last stream stopped making it.
+//! A report from just before the cluster was opened therefore cannot keep a broker from peers without the cluster key
+//! for good.
 
 use std::sync::Arc;
 
@@ -15,7 +17,7 @@ use tokio::time::Instant;
 use crate::network::PeerContext;
 use crate::{Hello, PeerSettings};
 
-/// The reports of all streams. The lock also orders the calls of `set_reported_closed`.
+/// Counts the streams whose peer reports a closed cluster. The lock also orders the calls of `set_reported_closed`.
 #[derive(Default)]
 pub(crate) struct ClosedReports(Mutex<ClosedReportsState>);
 
@@ -23,12 +25,12 @@ pub(crate) struct ClosedReports(Mutex<ClosedReportsState>);
 struct ClosedReportsState {
     /// How many streams report a closed cluster.
     streams: usize,
-    /// When a stream last stopped doing so.
+    /// When a stream last stopped reporting a closed cluster.
     withdrawn: Option<Instant>,
 }
 
 impl ClosedReports {
-    /// Ends a report that no stream has upheld for `forget_after`.
+    /// Withdraws the report of a closed cluster once no stream has made it for `forget_after`.
     pub(crate) fn expire(&self, settings: &PeerSettings) {
         let state = self.0.lock();
         let is_old = |at: Instant| at.elapsed() >= settings.limits.forget_after;
@@ -47,10 +49,10 @@ pub(crate) struct ClosedExchange {
 }
 
 impl ClosedExchange {
-    /// Call this with an accepted peer's `Hello`, before the stream carries any request.
+    /// Starts the exchange. Call this with an accepted peer's `Hello`, before the stream carries any request.
     pub(crate) fn begin(shared: &Arc<PeerContext>, is_encrypted: bool, peer: &Hello) -> Self {
         let mut own = shared.settings.tls.closed_knowledge();
-        // It may have changed since this broker's `Hello` was written.
+        // Repeat this broker's `Hello` once, because its state may have changed since the first one was written.
         own.mark_changed();
         let mut exchange = Self {
             shared: shared.clone(),
@@ -62,12 +64,12 @@ impl ClosedExchange {
         exchange
     }
 
-    /// Whether the peer may repeat its `Hello`.
+    /// Whether the stream uses TLS. Only then may the peer repeat its `Hello`.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.is_encrypted
     }
 
-    /// Records what an authenticated peer says now.
+    /// Records whether the authenticated peer currently reports a closed cluster.
     pub(crate) fn record(&mut self, is_closed: bool) {
         if std::mem::replace(&mut self.is_reported, is_closed) == is_closed {
             return;

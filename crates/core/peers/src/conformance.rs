@@ -179,7 +179,7 @@ async fn requests_arrive_in_order_and_are_answered(brokers: &dyn ThreeBrokers) {
     let peers = brokers.peers(0);
     let mut replies = Vec::new();
     for n in 0..500 {
-        // Some are polled late: the order is that of the calls.
+        // The futures are polled in reverse order, but the requests must arrive in the order of the calls.
         let append = request(1, RequestKind::Append, number(n));
         replies.push(peers.call(ReplicaId::new(1), append, SOON));
     }

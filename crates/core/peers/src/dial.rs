@@ -143,7 +143,7 @@ async fn shake_hands(
         reason: with_sources(error),
     };
     let is_encrypted = socket.is_encrypted();
-    // The channel must not reconnect by itself: the certificate that is checked is this socket's.
+    // The channel must not reconnect by itself: only this socket's certificate is checked.
     let mut socket = Some(TokioIo::new(socket));
     let closed = || io::Error::other("the peer closed the connection");
     let once = service_fn(move |_: Uri| ready(socket.take().ok_or_else(closed)));
@@ -220,7 +220,7 @@ impl Jitter {
         Self(seed)
     }
 
-    /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators").
+    /// Scales `wait`, using SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators").
     pub(crate) fn of(&mut self, wait: Duration) -> Duration {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;

@@ -69,7 +69,8 @@ impl SeedProber {
         }
     }
 
-    /// Probes every address that `name` resolves to. `is_of_one`: the name denotes a single broker.
+    /// Probes every address that `name` resolves to. If `is_of_one`, the name denotes a single broker, and the address
+    /// book stores the name instead of the resolved address.
     async fn probe_name(&mut self, name: &str, is_of_one: bool) {
         let limits = self.shared.settings.limits.clone();
         let resolved = match dial::resolve(name, limits.connect_timeout).await {

@@ -1,10 +1,10 @@
-//! Cluster bootstrap as a pure state machine: events in, actions out. It knows neither network nor disk.
+//! Cluster bootstrap as a pure state machine: events in, actions out. The state machine uses neither network nor disk.
 //!
-//! Only broker 0 generates a cluster id. It does so once all N initial brokers have reported that they are empty, and
-//! persists it. It then asks all N for a durable promise to join that id. Once all have promised it asks again, and
-//! after this second full round of answers it founds the cluster. Another broker that has promised becomes a member
-//! when it meets a member of that cluster. A broker without a promise that meets a member requests a replica id from
-//! the cluster.
+//! Only broker 0, the *founder*, generates a cluster id. It does so once all N initial brokers have reported that they
+//! are empty, and persists it. It then asks all N for a durable promise to join that id. Once all have promised it asks
+//! again, and after this second full round of answers it founds the cluster. Another broker that has promised becomes a
+//! member when it meets a member of that cluster. A broker without a promise that meets a member requests a replica id
+//! from the cluster.
 //!
 //! There can never be two clusters: founding needs all N promises, and a disk gives up its promise only to become a
 //! member of an existing cluster. With N = 1, broker 0 founds a cluster on any empty disk, so no broker joins while
@@ -46,14 +46,14 @@ pub struct BootstrapIdentity {
     pub start_counter: u64,
 }
 
-/// What another broker last reported about itself.
+/// The state that another broker last reported about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerView {
-    /// Its persisted membership status.
+    /// The peer's persisted membership status.
     pub standing: MembershipStatus,
-    /// The number of initial brokers in its settings.
+    /// The number of initial brokers in the peer's settings.
     pub initial_brokers: u32,
-    /// The newest round that it has answered.
+    /// The newest round of promise requests that the peer has answered.
     pub answered: Option<PromiseRound>,
 }
 
@@ -62,7 +62,7 @@ pub struct PeerView {
 pub struct PromiseRound {
     /// The founder's start counter, which identifies its process.
     pub sitting: u64,
-    /// Counted from 1.
+    /// The round's number within that process, counted from 1.
     pub number: u64,
 }
 
@@ -247,8 +247,8 @@ impl ClusterBootstrap {
         if is_founded && !is_founder && self.is_initial(self.me.broker) {
             return self.become_member(first_membership(self.me.broker, promise), actions);
         }
-        // A founder that is only promised although its cluster exists runs on an older copy of its disk. It too needs a
-        // new replica id.
+        // A member exists, so request a replica id. This applies to the founder too: if it is only promised although
+        // its cluster exists, it runs on an older copy of its disk.
         if self.members().next().is_some() {
             return self.ask_replica(tick, actions);
         }
@@ -324,7 +324,8 @@ impl ClusterBootstrap {
         }
     }
 
-    /// Whether broker 0 is set to found a cluster by itself, as it would again after its disk was replaced.
+    /// Whether broker 0 is configured as the only initial broker. It would then found a second cluster if its disk were
+    /// replaced, so no broker may join.
     fn does_founder_need_no_other(&self) -> bool {
         let founder = self.peers.get(&FOUNDER);
         founder.is_some_and(|view| view.initial_brokers == 1)
@@ -353,7 +354,7 @@ impl ClusterBootstrap {
     }
 }
 
-/// The first disk of an initial broker gets the broker id as its replica id.
+/// The membership of an initial broker on its first disk, whose replica id equals its broker id.
 fn first_membership(broker: BrokerId, promise: Promise) -> ClusterMembership {
     ClusterMembership {
         cluster: promise.cluster,

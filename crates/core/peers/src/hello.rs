@@ -23,21 +23,23 @@ pub struct Hello {
     pub cluster_name: String,
     /// The broker id.
     pub broker: BrokerId,
-    /// The id of its data directory.
+    /// The id of the broker's data directory.
     pub disk: DiskId,
-    /// The number of starts on that directory.
+    /// The number of times that a broker has started on that data directory.
     pub start_counter: u64,
-    /// Identifies this start among those that the cluster registers.
+    /// Identifies this start among the disk's starts that the cluster has registered. It exposes an older copy of the
+    /// disk.
     pub epoch: DiskEpoch,
     /// The membership status.
     pub standing: MembershipStatus,
     /// The configured number of initial brokers.
     pub initial_brokers: u32,
-    /// `host:port` for brokers.
+    /// The `host:port` at which other brokers reach this broker.
     pub advertised_peer: String,
-    /// `host:port` for clients.
+    /// The `host:port` at which gRPC clients reach this broker.
     pub advertised_grpc: String,
-    /// Whether the broker is registered and its applied state is closed; never from an assumption.
+    /// Whether the broker is registered and its applied metadata says that the cluster is closed. This is never set
+    /// from an assumption or from another broker's report.
     pub is_closed: bool,
 }
 

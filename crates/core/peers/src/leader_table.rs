@@ -37,21 +37,21 @@ pub struct ReportedLeadership {
 /// A broker's self-reported load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GossipedLoad {
-    /// Bytes of its data directory in use.
+    /// The bytes in use in the broker's data directory.
     pub disk_bytes: u64,
-    /// The number of replicas that it hosts.
+    /// The number of replicas that the broker hosts.
     pub replicas: u64,
-    /// How many of them are leaders.
+    /// The number of its replicas that are leaders.
     pub leaders: u64,
-    /// Whether it is transferring its leaderships away.
+    /// Whether the broker is transferring its leaderships away.
     pub draining: bool,
-    /// Its replica limit; `None` from older versions.
+    /// The broker's replica limit; `None` from older versions.
     pub replicas_max: Option<u64>,
-    /// Free bytes on its disk; `None` from older versions.
+    /// The free bytes on the broker's disk; `None` from older versions.
     pub free_bytes: Option<u64>,
-    /// What may still be written to its disk; `None` from older versions.
+    /// The bytes that each priority may still write to the broker's disk; `None` from older versions.
     pub headroom: Option<DiskHeadroom>,
-    /// Whether its waiting messages have reached their memory budget.
+    /// Whether the queue messages waiting on the broker have reached their memory budget.
     pub is_queue_memory_full: bool,
 }
 

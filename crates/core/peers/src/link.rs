@@ -27,7 +27,7 @@ use crate::wire::PeerFrame;
 
 /// An attempt or stream that lasts this long resets the backoff.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(1);
-/// For this long after its stream has ended, a peer that drops connections may just be stopping.
+/// For this long after a stream has ended, failed attempts are not logged, because the peer may just be stopping.
 const STOPPING_MAX: Duration = Duration::from_secs(1);
 
 /// The reason given to remaining callers of a removed peer.
@@ -43,7 +43,7 @@ pub(crate) struct PeerLink {
     pub(crate) forgotten: Notify,
     /// The number of inbound streams from this peer.
     pub(crate) inbound: AtomicUsize,
-    /// The number of those that do not use the cluster key.
+    /// The number of inbound streams that do not use the cluster key.
     pub(crate) plain_inbound: AtomicUsize,
     /// Whether the outbound stream uses the cluster key; set before the outbox is up.
     is_encrypted: AtomicBool,
@@ -54,7 +54,7 @@ pub(crate) struct PeerLink {
 /// How a connection attempt or a stream ended.
 enum LinkEnd {
     Failed(String),
-    /// Only an operator can remove the cause.
+    /// This broker or the peer refused the connection. Only an operator can remove the cause.
     Refused(String),
     Stopped,
     Forgotten,
@@ -69,11 +69,13 @@ struct LinkFailureLog {
 }
 
 impl LinkFailureLog {
-    /// A peer that closes its port drops the connection in progress, just as one with another cluster key drops all. So
-    /// after a stream has ended, only attempts that keep failing are logged.
+    /// Returns whether to log this failure. A stopping peer drops the connection in progress as it closes its port,
+    /// which looks the same as a peer with another cluster key. So after a stream has ended, only attempts that keep
+    /// failing are logged.
     fn admits(&mut self, reason: &str, was_up: bool, now: Instant) -> bool {
         if was_up {
-            // A stream that lasted is an outage of its own, whatever ended the last one.
+            // Unless the previous stream ended only a moment ago, this is a new outage: log it even if the reason
+            // repeats.
             if self
                 .stream_ended
                 .is_some_and(|ended| now - ended >= STOPPING_MAX)
@@ -318,7 +320,7 @@ impl PeerLink {
             PeerFrame::Hello(hello) if closed.is_encrypted() => closed.record(hello.is_closed),
             PeerFrame::Refusal { reason } => return Err(LinkEnd::Refused(reason)),
             other => {
-                // Only its kind: the rest may be records.
+                // Report only the frame's kind, because its content may include records.
                 let frame = format!("{other:?}");
                 let kind = frame.split(['(', ' ']).next().unwrap_or_default();
                 return Err(LinkEnd::Failed(format!(

@@ -5,8 +5,8 @@ use std::io;
 
 use model::{ClusterId, ReplicaId};
 
-/// The membership status of a data directory. It only advances, although a promise can be superseded by membership of
-/// another, existing cluster.
+/// The membership status of a data directory. The status only advances from `Empty` towards `Member`, although a
+/// promise can be superseded by membership of another, existing cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MembershipStatus {
     /// Neither a member of a cluster nor promised to one.
@@ -38,7 +38,7 @@ pub struct ClusterMembership {
 }
 
 impl MembershipStatus {
-    /// The cluster that it belongs to or is promised to.
+    /// The cluster that the data directory belongs to or is promised to.
     pub fn cluster(&self) -> Option<ClusterId> {
         match self {
             Self::Empty => None,
@@ -47,7 +47,7 @@ impl MembershipStatus {
         }
     }
 
-    /// Whether a directory can only have had this status before `other`.
+    /// Whether this status comes strictly before `other` in the order `Empty`, `Promised`, `Member`.
     pub(crate) fn precedes(&self, other: &Self) -> bool {
         matches!(
             (self, other),

@@ -82,7 +82,8 @@ pub(crate) struct PeerContext {
     /// The last logged refusal of each broker.
     refusals: Mutex<BTreeMap<BrokerId, String>>,
     pub(crate) key_refusals: KeyRefusalLog,
-    /// The last refused outbound connection and the reason; cleared by a successful one to that broker.
+    /// The last broker with which an outbound connection was refused, and the reason. Cleared by a successful
+    /// connection to that broker.
     pub(crate) last_refused: Mutex<Option<(BrokerId, String)>>,
     policy: RwLock<Option<Arc<dyn PeerPolicy>>>,
     /// Incremented to have every peer validated again.
@@ -238,8 +239,8 @@ impl PeerNetwork {
         self.recheck();
     }
 
-    /// Broadcasts the status again: peers may have since met another process with this broker's id and taken it for
-    /// this one.
+    /// Broadcasts the status again, because peers may since have met another process with this broker's id and mistaken
+    /// it for this one.
     pub(crate) fn rebroadcast_status(&self) {
         let standing = self.shared.standing();
         for link in self.shared.links.read().by_broker.values() {
@@ -281,10 +282,10 @@ impl PeerContext {
         self.me.lock().standing
     }
 
-    /// Logs a refusal, once per change.
+    /// Logs a refusal, unless the last one logged for this broker had the same reason.
     pub(crate) fn log_refusal(&self, broker: BrokerId, reason: &str) {
         let mut refusals = self.refusals.lock();
-        // Anything that reaches the port can invent broker ids.
+        // Bound the map, because anything that reaches the port can invent broker ids.
         if refusals.len() >= REFUSALS_MAX {
             refusals.clear();
         }
@@ -407,7 +408,8 @@ impl PeerContext {
         }
     }
 
-    /// Reads the roster under the lock, so that of two concurrent updates the later one leaves the newer status.
+    /// Indexes a link under its peer's current replica id. Reads the roster under the `links` lock, so that the later
+    /// of two concurrent updates stores the newer status.
     fn update_replica_index(&self, link: &Arc<PeerLink>) {
         let mut links = self.links.write();
         let hello = self.roster.hello_of(link.broker);

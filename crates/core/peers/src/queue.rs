@@ -3,7 +3,7 @@
 //! ```text
 //! call ──▶ waiting ──(fits the group's and the peer's limit)──▶ queued ──(the group's turn)──▶ sent ──▶ answered
 //! ```
-//! It knows neither time nor sockets.
+//! The queue uses neither clocks nor sockets.
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
@@ -36,7 +36,7 @@ pub(crate) struct PeerQueue {
 struct Item {
     to: ReplicaId,
     group: GroupId,
-    /// `None` once it is sent.
+    /// The request; `None` once it is sent.
     request: Option<PeerRequest>,
     /// Bytes counted against the limits; 0 for urgent requests.
     bytes: usize,
@@ -210,7 +210,7 @@ impl PeerQueue {
         if item.is_admitted {
             self.release(item.group, item.bytes);
         } else {
-            // It may have blocked smaller requests.
+            // The cancelled request may have been blocking smaller ones.
             self.wants(item.group);
             self.admit();
             self.drop_lane_if_idle(item.group);
@@ -282,7 +282,8 @@ impl PeerQueue {
                 self.wants(group);
                 continue;
             };
-            // A request above the limit goes alone, but does not wait for the service's long polls, which are small.
+            // A request above the group's limit is admitted once the lane is empty. The service lane counts as empty
+            // while it holds only a few bytes, so that such a request does not wait for long polls.
             let ignored = match group {
                 GroupId::SERVICE => self.group_bytes_max / 16,
                 _ => 0,

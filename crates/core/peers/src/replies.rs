@@ -58,7 +58,7 @@ impl Replies {
 
     /// Sets the counters for sent frames.
     pub(crate) fn count(&self, counters: Arc<Counters>) {
-        // A stream has one Hello.
+        // A stream has one handshake, so the counters are not set yet.
         let _ = self.counters.set(counters);
     }
 
@@ -126,7 +126,7 @@ impl Replies {
         state.wake();
     }
 
-    /// Sends what is ready, then ends the stream.
+    /// Ends the stream after the replies that are ready have been sent.
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         state.is_closing = true;

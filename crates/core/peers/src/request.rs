@@ -55,9 +55,10 @@ pub enum RequestKind {
     Service,
     /// A small service request that must not wait behind the others, and may overtake them.
     UrgentService,
-    /// A follower that consumers read from asks for each commit at once, for the rest of the leader's term.
+    /// A follower that serves consumers asks to be told of each commit at once, for the rest of the leader's term.
     WatchCommits,
-    /// The last heartbeat of a quiet group that stays awake: pulses replace the next ones.
+    /// The last heartbeat of a quiet group that starts resting: the group stays awake, but pulses replace its
+    /// heartbeats.
     Rest,
 }
 
@@ -91,7 +92,7 @@ impl RequestKind {
         Self::ALL.get(usize::from(number)).copied()
     }
 
-    /// Whether this kind waits a moment for those of other groups, to share their frame.
+    /// Whether requests of this kind are delayed briefly, so that those of many groups share one frame.
     pub(crate) const fn is_gathered(self) -> bool {
         matches!(self, Self::Heartbeat | Self::Rest)
     }
@@ -117,7 +118,7 @@ impl RequestKind {
 }
 
 impl PeerRequest {
-    /// The bytes of its head and its entries.
+    /// The total size of the head and the entries, in bytes.
     pub fn payload_bytes(&self) -> usize {
         self.head.len() + self.entries.iter().map(Bytes::len).sum::<usize>()
     }
@@ -132,7 +133,7 @@ impl PeerReply {
         }
     }
 
-    /// The bytes of its head and its entries.
+    /// The total size of the head and the entries, in bytes.
     pub fn payload_bytes(&self) -> usize {
         self.head.len() + self.entries.iter().map(Bytes::len).sum::<usize>()
     }

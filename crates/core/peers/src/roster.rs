@@ -12,9 +12,9 @@ use crate::{Hello, Promise};
 /// A peer, as this broker knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownPeer {
-    /// Its `Hello`, with the latest membership status.
+    /// The peer's `Hello`, with its latest membership status.
     pub hello: Hello,
-    /// Whether requests can be sent to it.
+    /// Whether requests can be sent to the peer.
     pub connected: bool,
 }
 
@@ -152,7 +152,8 @@ impl Roster {
 impl Peer {
     /// Stores a `Hello`. Discards the answers and requests of an earlier process or another disk.
     ///
-    /// One process's status only advances. Its streams are not ordered, so a slow handshake may deliver an older one.
+    /// The status of a process only advances. But its streams are not ordered, so a slow handshake may deliver an older
+    /// status, which is ignored.
     fn update_hello(&mut self, mut hello: Hello) {
         if !self.hello.is_same_process(&hello) {
             self.answered = None;

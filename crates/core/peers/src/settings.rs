@@ -16,11 +16,11 @@ pub struct PeerSettings {
     pub cluster_name: String,
     /// This broker's id.
     pub broker: BrokerId,
-    /// The id of its data directory.
+    /// The id of this broker's data directory.
     pub disk: DiskId,
-    /// The number of starts on that directory, including this one.
+    /// The number of starts on that data directory, including this one.
     pub start_counter: u64,
-    /// Identifies this start among those that the cluster registers.
+    /// Identifies this start among the disk's starts that the cluster has registered.
     pub epoch: DiskEpoch,
     /// The membership status stored in the directory.
     pub standing: MembershipStatus,
@@ -36,7 +36,7 @@ pub struct PeerSettings {
     pub limits: PeerLimits,
     /// Seeds the reconnect jitter; any number that differs between brokers.
     pub jitter_seed: u64,
-    /// Authenticates and encrypts the connections, if it has a cluster key.
+    /// Authenticates and encrypts the connections, if this broker has a cluster key.
     pub tls: BrokerTls,
 }
 
@@ -45,7 +45,7 @@ pub struct PeerSettings {
 pub enum Seeds {
     /// `host:port` of each initial broker's peer listener, in any order.
     List(Vec<String>),
-    /// `host:port` with a DNS name that resolves to all of them.
+    /// `host:port` with a DNS name that resolves to all initial brokers.
     Name(String),
 }
 
@@ -54,7 +54,8 @@ pub enum Seeds {
 pub struct PeerLimits {
     /// Bytes of requests to one peer that are queued or unanswered; callers wait beyond it. Default 64 MiB.
     pub queue_bytes_max: usize,
-    /// The same limit per group, so that one group cannot fill the queue. Default 16 MiB.
+    /// Bytes of one group's requests to one peer that are queued or unanswered, so that one group cannot fill the
+    /// queue. Default 16 MiB.
     pub group_bytes_max: usize,
     /// The largest request or reply. Default 20 MiB: a 16 MiB batch plus overhead.
     pub frame_bytes_max: usize,
@@ -70,9 +71,9 @@ pub struct PeerLimits {
     pub keepalive_interval: Duration,
     /// The wait before the second attempt to connect; it doubles, with jitter. Default 50 ms.
     pub backoff_min: Duration,
-    /// The longest wait. Default 2 s.
+    /// The longest wait between attempts to connect. Default 2 s.
     pub backoff_max: Duration,
-    /// The wait after a refusal. Default 10 s.
+    /// The wait before the next attempt after a refused connection. Default 10 s.
     pub refused_wait: Duration,
     /// A broker that the cluster does not know is removed after being disconnected for this long. Default 30 s.
     pub forget_after: Duration,

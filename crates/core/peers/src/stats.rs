@@ -9,7 +9,7 @@ use model::BrokerId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStats {
     pub broker: BrokerId,
-    /// Whether requests can be sent to it at this moment.
+    /// Whether requests can be sent to the peer at this moment.
     pub connected: bool,
     pub bytes_sent: u64,
     pub bytes_received: u64,

@@ -23,7 +23,7 @@ const LEADERS_PER_FRAME: usize = 1_000;
 /// Small frames are coalesced into writes of about this many bytes.
 pub(crate) const COALESCE_BYTES: usize = 64 << 10;
 
-/// What a stream does next.
+/// The next step of a sending stream.
 pub(crate) enum NextWrite {
     Send(MessageWriter),
     /// Only heartbeats or their replies are queued, and their batching delay has not expired.
@@ -140,7 +140,8 @@ impl Stream for ReplyStream {
     }
 }
 
-/// A reader that waits for capacity learns only from this that its connection has ended.
+/// Closes the replies. This is the only way in which a reader that waits for capacity learns that its connection has
+/// ended.
 impl Drop for ReplyStream {
     fn drop(&mut self) {
         self.replies.close();
@@ -166,7 +167,7 @@ pub(crate) enum PeerStreamError {
 }
 
 impl Incoming {
-    /// The sender is untrusted, so a frame's memory is allocated only as its bytes arrive.
+    /// Creates the reader. The sender is untrusted, so a frame's memory is allocated only as its bytes arrive.
     pub(crate) fn new(body: Body, frame_bytes_max: usize) -> Self {
         Self {
             messages: IncomingMessages::new(body, MessageParser::new(frame_bytes_max)),

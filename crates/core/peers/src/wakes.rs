@@ -1,33 +1,36 @@
-//! Holds wake-ups back while a task works through what it has received, so that each woken task gets all of it at
-//! once: a group the batches of pipelined requests, and a peer's stream the appends of all groups.
+//! Defers wake-ups while a task works through what it has received, so that each woken task gets all its work at once.
+//! A group then gets the batches of all pipelined requests together, and a peer's stream the appends of all groups.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::Waker;
 
-/// Sharing a round or a write gains a larger batch less than starting while the next one arrives.
+/// The largest batch, in bytes, whose wake-ups are deferred. A larger batch gains less from sharing a Raft append or a
+/// write than from being processed while the next batch arrives.
 pub const SMALL_BYTES_MAX: usize = 16 << 10;
 
-/// Other clients of a deferred task wait too: a channel gives its waker only to the first sender.
+/// Wake-ups are deferred for at most this many bytes of work. The other senders to a deferred task wait too, because a
+/// channel gives its waker only to the first sender.
 const DEFERRED_BYTES_MAX: usize = 512 << 10;
 
 thread_local! {
     static DEFERRED: RefCell<DeferredWakes> = const { RefCell::new(DeferredWakes { tasks: None, threads: None, bytes: 0 }) };
 }
 
-/// A list is `None` while nothing is deferred to it.
+/// The wakers that this thread has deferred. A list is `None` while wake-ups of its kind are not being deferred.
 struct DeferredWakes {
     tasks: Option<Vec<Waker>>,
-    /// Few wakers, which may cost a system call. Waking the tasks adds to them.
+    /// Wakers that may belong to other threads. There are few, but each may cost a system call. They are woken last,
+    /// because waking `tasks` adds to them.
     threads: Option<Vec<Waker>>,
     bytes: usize,
 }
 
-/// Wakes on drop, so also after a panic.
+/// Performs the deferred wake-ups when dropped, and so also after a panic.
 struct DeferringScope;
 
-/// Defers the wake-ups of each poll to its end.
+/// Wraps a future so that the wake-ups caused by each poll are deferred to the end of that poll.
 pub fn deferring_wakes<F: Future>(mut future: Pin<&mut F>) -> impl Future<Output = F::Output> {
     poll_fn(move |context| {
         let _scope = if begin() { Some(DeferringScope) } else { None };
@@ -35,7 +38,8 @@ pub fn deferring_wakes<F: Future>(mut future: Pin<&mut F>) -> impl Future<Output
     })
 }
 
-/// Counts bytes that the current poll handles, and does the deferred wake-ups if they have waited for enough.
+/// Counts bytes that the current poll handles. Performs the deferred wake-ups early if this batch is large, or if the
+/// poll has handled too many bytes since they were last performed.
 pub fn count_work(bytes: usize) {
     let total = DEFERRED.with_borrow_mut(|all| {
         all.bytes = all.bytes.saturating_add(bytes);
@@ -54,8 +58,9 @@ pub fn defers_task(waker: impl FnOnce() -> Waker) -> bool {
     DEFERRED.try_with(defer) == Ok(Some(()))
 }
 
-/// Takes the waker of what may be another thread, unless its wake-up is deferred. It then stays, so that other threads
-/// do not depend on this one.
+/// Takes a waker that may belong to another thread, for the caller to wake. If wake-ups are being deferred, defers a
+/// clone and returns `None`. The waker then stays in `waiting`, so that other threads can still wake it without
+/// depending on this one.
 pub fn take_unless_deferred(waiting: &mut Option<Waker>) -> Option<Waker> {
     waiting.take_if(|waker| {
         let defer = |all: &RefCell<DeferredWakes>| {
@@ -70,7 +75,7 @@ pub fn take_unless_deferred(waiting: &mut Option<Waker>) -> Option<Waker> {
     })
 }
 
-/// False if wake-ups are deferred already.
+/// Starts deferring wake-ups. Returns false if they are deferred already.
 fn begin() -> bool {
     DEFERRED.with_borrow_mut(|all| {
         let is_first = all.tasks.is_none();
@@ -81,7 +86,7 @@ fn begin() -> bool {
     })
 }
 
-/// False if wake-ups were not deferred.
+/// Stops deferring and performs the wake-ups. Returns false if they were not being deferred.
 fn end() -> bool {
     let Some(tasks) = DEFERRED.with_borrow_mut(|all| all.tasks.take()) else {
         return false;

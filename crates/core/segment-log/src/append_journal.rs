@@ -5,9 +5,9 @@
 //! A journal file is deleted once the segment files it refers to are synced. Before a log is truncated or rewritten,
 //! its records are invalidated; otherwise replay would restore the truncated entries.
 //!
-//! Files are named `appends.<run>.<number of frames before it>`; see [`frame`] for the format. A clean shutdown leaves
-//! none. Files from runs before the previous one are deleted unread: a version without the journal has changed the logs
-//! since.
+//! Files are named `appends.<run>.<number of frames before it>`, where a run is one opening of the data directory; see
+//! [`frame`] for the format. A clean shutdown leaves no files. Files from runs before the previous one are deleted
+//! unread, because a version without the journal has changed the logs since.
 //!
 //! Damage never stops a start. Replay corrects a single flipped bit and skips other bad frames; [`coverage`] says how
 //! the logs that needed them are found.
@@ -73,7 +73,7 @@ pub(crate) struct JournaledWrite<'a> {
     pub(crate) batches: Vec<&'a Batch>,
 }
 
-/// The files that the journal had begun at some time.
+/// Identifies the journal files that had been created at some moment, so that a caller can wait until they are deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JournalMark(u64);
 
@@ -85,7 +85,7 @@ pub(crate) struct AppendJournal {
     changed: Condvar,
     /// Held while writing batches back, deleting files or invalidating records. Taken before `files`.
     freeing: Mutex<()>,
-    /// The files that may still hold batches of a removed log.
+    /// Covers the journal files that may still hold batches of a removed log.
     of_removed: Mutex<Option<JournalMark>>,
 }
 
@@ -164,7 +164,8 @@ impl AppendJournal {
         appended.map(|()| files.end())
     }
 
-    /// Records that the ends of all writes below `position` are recorded.
+    /// Moves the [covered position](coverage) to `position`. The caller has recorded the log ends of all writes below
+    /// it.
     pub(crate) fn cover(&self, position: JournalPosition) {
         let files = self.files.lock();
         if files.freed_below <= Some(position) {
@@ -214,7 +215,8 @@ impl AppendJournal {
         JournalMark(self.files.lock().numbers().end)
     }
 
-    /// Whether the files of `mark` are deleted. If one is still written to, ends it, so that it is freed.
+    /// Returns whether the files that existed at the mark are deleted. If the newest of them is still being written,
+    /// starts a new file so that it can be freed.
     pub(crate) fn free_before(&self, JournalMark(end): JournalMark) -> io::Result<bool> {
         let mut files = self.files.lock();
         let numbers = files.numbers();
@@ -225,13 +227,13 @@ impl AppendJournal {
         Ok(numbers.start >= end)
     }
 
-    /// Notes that a log was removed. Its invalid batches stay in the present files until those are freed.
+    /// Notes that a log was removed. Its invalidated batches stay in the existing journal files until those are freed.
     pub(crate) fn note_removal(&self) {
         let mut noted = self.of_removed.lock();
         *noted = Some(self.mark());
     }
 
-    /// Whether a removal has not been followed by a successful [`AppendJournal::free_removed`].
+    /// Whether a log was removed and [`AppendJournal::free_removed`] has not returned true since.
     pub(crate) fn has_removed(&self) -> bool {
         self.of_removed.lock().is_some()
     }
@@ -295,7 +297,7 @@ impl AppendJournal {
     }
 
     fn free(&self, stored: StoredJournal, logs: &LogsOfFile) -> Result<(), JournalError> {
-        // For closed or failed logs, the journal rewrites what the disk may lack.
+        // A closed or failed log cannot sync its files, so its batches are written back from the journal instead.
         let is_synced = |log: &Weak<LogInner>| {
             let log = log.upgrade();
             log.is_some_and(|log| log.is_in_files() || log.sync_files().is_ok())
@@ -314,7 +316,8 @@ impl AppendJournal {
         Ok(())
     }
 
-    /// Durably moves the covered position out of the oldest file. Otherwise the next start would report it missing.
+    /// Durably moves the covered position out of the oldest file before that file is deleted. Otherwise the next start
+    /// would report the file as missing.
     fn uncover(&self, oldest: &StoredJournal) -> Result<(), JournalError> {
         let (noted, end) = (&self.segments.noted, oldest.at(u64::MAX));
         let mut files = self.files.lock();
@@ -327,7 +330,7 @@ impl AppendJournal {
     }
 }
 
-/// The files of runs before `last_run`, and the others.
+/// Lists the journal files that a crash left: first the outdated ones, from runs before `last_run`, then the rest.
 pub(crate) fn left_by_crash(
     disk: &dyn Disk,
     last_run: Option<u64>,

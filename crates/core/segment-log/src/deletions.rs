@@ -51,7 +51,7 @@ struct DeletionQueue {
     pending: VecDeque<PendingDeletion>,
     /// The log whose purged segment is being deleted.
     current: Option<PathBuf>,
-    /// Numbers the logs in `deleted`.
+    /// The counter from which the directories in `deleted` get their names.
     next_number: u64,
     stopped: bool,
 }
@@ -165,7 +165,7 @@ impl Deletions {
         }
     }
 
-    /// Thread body.
+    /// Thread body: deletes the queued files, with pauses, until [`Deletions::stop`].
     pub(crate) fn run(&self) {
         while self.wait() {
             let began = Instant::now();
@@ -230,7 +230,7 @@ impl Deletions {
 
     /// Deletes a purged segment in steps.
     fn delete_slowly(&self, segment: &SegmentFile) -> io::Result<()> {
-        // An open file would not be truncated in steps.
+        // Close it first: `remove_large_file` truncates in steps only if the file is not open.
         segment.close();
         match self.disk.remove_large_file(&segment.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

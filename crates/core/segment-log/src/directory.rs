@@ -52,14 +52,14 @@ impl Default for LogDirectorySettings {
             sync_threads: Self::SYNC_THREADS_DEFAULT,
             open_segments_max: NonZeroUsize::new(Self::OPEN_SEGMENTS_DEFAULT)
                 .unwrap_or(NonZeroUsize::MIN),
-            // Half of the maps that Linux allows a process by default.
+            // Half of the memory mappings that Linux allows a process by default.
             writable_files_max: NonZeroUsize::new(32_768).unwrap_or(NonZeroUsize::MIN),
             append_journal: AppendJournalSettings::default(),
         }
     }
 }
 
-/// One data directory's logs.
+/// The logs of one data directory, with the threads and journals that they share.
 pub struct LogDirectory {
     shared: Arc<DirectoryContext>,
     threads: Mutex<Vec<JoinHandle<()>>>,
@@ -155,8 +155,8 @@ impl LogDirectory {
     /// Opens and recovers the log at `path` (relative to the data directory), creating it if absent.
     ///
     /// # Errors
-    /// [`OpenLogError::Damaged`] if entries below the recorded end are missing. No entry that other replicas may lack
-    /// was touched.
+    /// [`OpenLogError::Damaged`] if entries below the recorded end are missing. Recovery has then changed no entry that
+    /// other replicas may lack.
     pub fn open_log(&self, path: &Path, settings: LogSettings) -> Result<Log, OpenLogError> {
         match self.recover(path, &settings) {
             Err(OpenLogError::Damaged { file, .. })
@@ -168,7 +168,7 @@ impl LogDirectory {
         }
     }
 
-    /// Tries to repair a log without copies, which succeeds if only purged entries are damaged.
+    /// Tries to repair a log without other replicas' copies. Returns true if only purged entries were damaged.
     fn needs_no_copies(&self, path: &Path, settings: &LogSettings, damaged: &Path) -> bool {
         let repair = self.open_for_repair(path, settings.clone(), &[damaged.to_owned()]);
         let is_whole = repair.is_ok_and(|repair| repair.is_whole());
@@ -231,7 +231,8 @@ impl LogDirectory {
         if let Some(log) = open.and_then(|log| log.upgrade()) {
             log.retire("the log is being deleted");
         }
-        // First, so that a partly deleted log does not count as data loss.
+        // Remove the log from the journals before deleting its files, so that a partly deleted log does not count as
+        // data loss.
         self.shared.runs.forget(path);
         self.shared
             .invalidate_appends(path)
@@ -251,18 +252,19 @@ impl LogDirectory {
         })
     }
 
-    /// Whether the append journal may hold batches of a removed log. Only [`LogDirectory::purge_removed`] hastens their end.
+    /// Whether the append journal may still hold batches of a removed log. They stay until their journal file is full
+    /// and freed, unless [`LogDirectory::purge_removed`] frees it earlier.
     pub fn has_removed_appends(&self) -> bool {
         self.shared.appends.has_removed()
     }
 
-    /// Has the append journal free the files that may hold batches of removed logs. Returns whether no file has any
-    /// of their records now. Blocks.
+    /// Makes the append journal free the files that may hold batches of removed logs. Returns whether those files and
+    /// the removed logs' own files are all deleted; call it again until they are. Blocks.
     pub fn purge_removed(&self) -> io::Result<bool> {
         let is_purged =
             self.shared.appends.free_removed()? && self.shared.deletions.has_deleted_logs()?;
         if !is_purged {
-            // Without threads, the owner deletes files when it syncs the recorded ends.
+            // Without sync threads, this prompts the owner to call `record_ends`, which deletes the files.
             self.shared.queue.ends_moved();
         }
         Ok(is_purged)
@@ -322,12 +324,13 @@ impl LogDirectory {
         self.shared.queue.set_owner(owner);
     }
 
-    /// What each priority may still write, by the last query of the filesystem and the reservations since.
+    /// The bytes that each priority may still write, based on the last query of the filesystem and the reservations
+    /// made since.
     pub fn headroom(&self) -> DiskHeadroom {
         self.shared.budget.headroom()
     }
 
-    /// Like [`LogDirectory::headroom`], after a new query. `None` if the disk does not answer.
+    /// Like [`LogDirectory::headroom`], but first queries the filesystem again. `None` if the query fails.
     pub fn measure_headroom(&self) -> Option<DiskHeadroom> {
         self.shared.budget.measure_headroom(&*self.shared.disk)
     }
@@ -404,7 +407,7 @@ impl DirectoryContext {
     pub(crate) fn delete_later(&self, segments: Vec<Arc<SegmentFile>>) {
         if !segments.is_empty() {
             self.deletions.purged(segments);
-            // Without threads, the owner deletes files when it syncs the recorded ends.
+            // Without sync threads, this prompts the owner to call `record_ends`, which deletes the files.
             self.queue.ends_moved();
         }
     }

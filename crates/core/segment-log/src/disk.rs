@@ -1,8 +1,8 @@
 //! The filesystem abstraction: files under a root directory, with explicit durability.
 //!
-//! Two implementations pass one conformance suite ([`conformance`]): [`RealDisk`] on files, pread,
-//! pwritev and maps, and [`SimulatedDisk`] in memory, which tracks *written* and *synced* data
-//! separately and simulates power cuts, failing syncs, full disks and flipped bits from a seed.
+//! Two implementations pass one conformance suite ([`conformance`]). [`RealDisk`] uses the filesystem, with `pread`,
+//! `pwritev` and memory mappings. [`SimulatedDisk`] is in memory: it tracks *written* and *synced* data separately, and
+//! simulates power cuts, failing syncs, full disks and flipped bits from a seed.
 //!
 //! This module knows nothing of batches, segments or logs.
 //!

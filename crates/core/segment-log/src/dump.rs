@@ -1,4 +1,5 @@
-//! Reads a segment or settled file offline, read-only through `std::fs`, and reports each batch with its position and problems.
+//! Reads a segment or settled file offline, read-only through `std::fs`, and reports each batch with its position and
+//! problems.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -32,12 +33,12 @@ pub enum DumpError {
     },
 }
 
-/// One batch of a dump.
+/// A batch of a dumped file, with its position and any problem.
 #[allow(missing_docs)]
 #[derive(Clone, Debug)]
 pub struct DumpedBatch {
     pub position: FilePosition,
-    /// `None` in a settled file.
+    /// The batch's log index; `None` in a settled file, which has no indexes.
     pub index: Option<LogIndex>,
     pub batch: Batch,
     /// A checksum or offset mismatch, if any.
@@ -90,7 +91,7 @@ struct Dump {
     /// The blocks of a settled file that are not verified yet.
     blocks: VecDeque<SettledBlock>,
     block_crc: crc32fast::Hasher,
-    /// Reported after the batches that can be read.
+    /// The error of a damaged footer, which is reported after the readable batches.
     bad_footer: Option<DumpError>,
     done: bool,
 }
@@ -160,7 +161,7 @@ impl Dump {
             .or(misplaced)
     }
 
-    /// Verifies a block at its last batch.
+    /// Adds a batch of a settled file to the running checksum, and verifies the block if this batch is its last.
     fn check_block(&mut self, batch: &Batch) -> Option<String> {
         for part in batch.parts() {
             self.block_crc.update(part);

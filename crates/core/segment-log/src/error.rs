@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use crate::journal::JournalError;
 
-/// The remedy for damage that stops a broker.
+/// The advice that error messages give for damage that stops a broker.
 pub const REPAIR_ADVICE: &str = "stop the broker and run `strand log repair --data DIR`, which keeps all that can be kept and names what is lost";
 
 /// A write or sync failed.
@@ -134,7 +134,7 @@ pub enum AppendError {
         least: Term,
         found: Option<Term>,
     },
-    /// The log stopped.
+    /// A write or sync has failed.
     #[error(transparent)]
     Failed(#[from] SyncFailed),
 }
@@ -176,7 +176,8 @@ pub enum ReadFromError {
     BelowLogStart { wanted: Offset, log_start: Offset },
     #[error("offset {wanted} is above the log end {end}; read from there")]
     AboveEnd { wanted: Offset, end: Offset },
-    /// The replica may still have values whose tombstones are about to go.
+    /// This replica has not compacted up to the barrier yet, so it may still hold values whose tombstones are about to
+    /// be removed.
     #[error("offsets below {barrier} are still being compacted here; try again")]
     NotCleaned { barrier: Offset },
     /// Stored data is damaged or unreadable.
@@ -197,7 +198,7 @@ pub enum TruncateError {
     /// The truncation point could not be located.
     #[error(transparent)]
     Read(#[from] ReadLogError),
-    /// The log stopped.
+    /// A write or sync has failed.
     #[error(transparent)]
     Failed(#[from] SyncFailed),
 }
@@ -205,7 +206,7 @@ pub enum TruncateError {
 /// Why a purge fails.
 #[derive(Debug, Error)]
 pub enum PurgeError {
-    /// The log stopped.
+    /// A write or sync has failed.
     #[error(transparent)]
     Failed(#[from] SyncFailed),
 }

@@ -1,4 +1,4 @@
-//! The result of a read by offset, and the filter for readers that know no transactions.
+//! The result of a read by offset, and a filter that removes markers and aborted batches from it.
 
 use std::mem;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use model::{AbortedRange, Offset};
 use crate::file_part::FilePart;
 use crate::settled::file::FILLER;
 
-/// Record batches and markers as stored, internal entries left out.
+/// Record batches and transaction markers as they are stored, without Raft's internal entries.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchedBatches {
@@ -23,12 +23,13 @@ pub struct FetchedBatches {
     pub bytes: usize,
     /// Whether any batch is transactional or a marker.
     pub has_transactions: bool,
-    /// For a reader of committed records, what it must skip: see [`Log::aborted_ranges`](crate::Log::aborted_ranges).
+    /// The aborted ranges that a reader of committed records must skip: see
+    /// [`Log::aborted_ranges`](crate::Log::aborted_ranges).
     pub aborted: Vec<AbortedRange>,
 }
 
 impl FetchedBatches {
-    /// Nothing yet, of a read from this offset.
+    /// An empty result for a read that starts at this offset.
     pub(crate) fn empty_at(next_offset: Offset) -> Self {
         Self {
             next_offset,
@@ -36,7 +37,8 @@ impl FetchedBatches {
         }
     }
 
-    /// Cuts out the markers and the batches in `aborted`. `next_offset` stays, even if no batch does.
+    /// Removes the transaction markers and the batches in `aborted`. `next_offset` is unchanged, even if no batch
+    /// remains.
     pub fn retain_records(&mut self) {
         if !self.has_transactions {
             return;
@@ -61,18 +63,18 @@ impl FetchedBatches {
         }
     }
 
-    /// Cuts out the marker that stands for the last settled offset, and returns whether there was one. `next_offset`
-    /// stays.
+    /// Removes the filler, a marker that takes the last settled offset when that offset has no record. Returns whether
+    /// there was one. `next_offset` is unchanged.
     pub fn remove_filler(&mut self) -> bool {
         let is_filler = |header: &BatchHeader| {
             header.is_marker() && header.producer().map(|it| it.id) == Some(FILLER.producer.id)
         };
-        // A run with a file location comes from a segment, and may not be paged in.
+        // Only settled files have a filler. A run with a file location is from a segment, and may not be paged in.
         let may_have = self.has_transactions && matches!(self.files.last(), Some(None));
         let run = self.batches.last().filter(|_| may_have);
         let last = run.and_then(|run| Batch::split_all(run.clone()).last());
         let has_filler = last.is_some_and(|batch| is_filler(batch.header()));
-        // A read of settled files has no other marker, and nothing aborted.
+        // A read of settled files has no other marker and no aborted batch, so this removes only the filler.
         if has_filler {
             self.retain_records();
         }
@@ -91,7 +93,7 @@ impl FetchedBatches {
     }
 }
 
-/// `aborted` is sorted by producer and marker.
+/// Whether a batch lies in an aborted range of its producer. `aborted` must be sorted by producer and marker offset.
 fn is_aborted(header: &BatchHeader, aborted: &[AbortedRange]) -> bool {
     header.producer().is_some_and(|stamp| {
         let offset = header.base_offset();

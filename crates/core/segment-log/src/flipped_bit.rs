@@ -1,7 +1,8 @@
 //! Locates a single flipped bit from a CRC-32 mismatch.
 //!
 //! The difference between the stored and the computed checksum depends only on which bits changed. Other damage has the
-//! same difference as some single bit with a probability of `bits / 2^32`, so callers also validate the corrected bytes.
+//! same difference as some single bit with a probability of `bits / 2^32`, so callers must also validate the corrected
+//! bytes.
 
 use crate::small_file::{self, FRAME_BYTES, SmallFileError};
 
@@ -9,7 +10,7 @@ use crate::small_file::{self, FRAME_BYTES, SmallFileError};
 const CRC_32: u32 = 0xedb8_8320;
 pub(crate) const CRC_32C: u32 = 0x82f6_3b78;
 
-/// One bit of a buffer.
+/// The position of a single bit in a buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BitPosition {
     pub(crate) byte: usize,
@@ -24,8 +25,8 @@ impl BitPosition {
     }
 }
 
-/// The bit that explains `difference`, in a buffer whose big-endian checksum is at `checksum_at` and covers everything
-/// after itself, up to `end`.
+/// Finds the flipped bit that explains `difference`, the XOR of the stored and the computed checksum. The buffer's
+/// big-endian checksum is at `checksum_at`, and covers everything after itself up to `end`.
 pub(crate) fn locate(
     polynomial: u32,
     difference: u32,
@@ -52,8 +53,8 @@ pub(crate) fn locate(
     None
 }
 
-/// Flips the one bit that makes the frame at the start of `bytes` valid, with a payload that `is_plausible`. Returns
-/// its byte; otherwise `bytes` stay unchanged.
+/// Corrects a single flipped bit in the frame at the start of `bytes`, if the frame is then valid and its payload
+/// `is_plausible`. Returns the position of the corrected byte; otherwise `bytes` is unchanged.
 pub(crate) fn correct_frame(
     magic: [u8; 4],
     bytes: &mut [u8],

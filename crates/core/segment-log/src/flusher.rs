@@ -4,7 +4,7 @@
 //! writes are flushed as a group, by one thread at a time, while further ones collect for the next group. A separate
 //! thread periodically syncs the recorded ends.
 //!
-//! Without threads, a callback notifies the directory's owner, which does this work.
+//! Without sync threads, a callback notifies the owner of the `LogDirectory`, which then does this work itself.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -161,7 +161,7 @@ impl FlushQueue {
         let waiting = others.len() + usize::from(!state.small_writes.is_empty());
         state.dirty.extend(others);
         drop(state);
-        // This thread takes the first.
+        // This thread takes the first item itself; wake one thread for each of the others.
         for _ in 1..waiting {
             self.work.notify_one();
         }

@@ -6,11 +6,11 @@
 //!  8  crc      u32    CRC-32 of magic, length, records
 //! 12  records: u8 key bytes, u16 value bytes, key, value      (no value: the key is removed)
 //! ```
-//! Each sync appends one frame. A crash can tear only the last one, because a frame is
-//! synced before the next is written: a bad frame followed by another, valid or not, is damage. So is a bad first
-//! one, which was synced before the file got its name. A single flipped bit in any frame is corrected. Zeros are
-//! reserved ahead of the frames, so that a full disk does not fail writes at once. Opening and growing far past
-//! its keys' needs rewrite the file. It does not know what keys and values mean.
+//! Each sync appends one frame. A crash can tear only the last frame, because each is synced before the next is
+//! written. So a bad frame followed by another, valid or not, is damage. A bad first frame is damage too, because it
+//! was synced before the file got its name. A single flipped bit in any frame is corrected. Zeros are preallocated
+//! after the frames, so that a full disk does not fail writes at once. The file is rewritten when it is opened, and
+//! when it has grown far beyond what its keys need. The journal does not interpret keys or values.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -37,7 +37,7 @@ pub const KEY_BYTES_MAX: usize = 64;
 /// The longest value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 1024;
 
-/// A journal is compacted once it has this many bytes for each key, within the next two bounds.
+/// A journal is compacted once it has this many bytes per key, clamped to `COMPACT_BYTES_MIN` and `COMPACT_BYTES_MAX`.
 const COMPACT_BYTES_PER_KEY: u64 = 4 << 10;
 const COMPACT_BYTES_MIN: u64 = 256 << 10;
 const COMPACT_BYTES_MAX: u64 = 8 << 20;
@@ -103,7 +103,7 @@ struct StagedValues {
 
 struct JournalWriter {
     file: Arc<dyn DiskFile>,
-    /// The file replaced another and its name is not durable yet.
+    /// Whether the file has replaced another and its directory entry is not durable yet.
     is_new: bool,
     end: u64,
     latest: Values,
@@ -228,7 +228,7 @@ impl KeyedJournal {
                     // The old file is unlinked and must not receive further frames, even if the next step fails.
                     (writer.file, writer.end, writer.is_new) = (file, end, true);
                     self.sync_name(writer)?;
-                    // On a nearly full disk, only the old file's blocks make room for this.
+                    // Preallocate only now: on a nearly full disk, the space comes from the old file's freed blocks.
                     reserve_ahead(&*writer.file, end);
                     return Ok(());
                 }
@@ -350,12 +350,13 @@ fn valid_frame(bytes: &[u8]) -> Option<(Values, usize)> {
     Some((decode_records(payload)?, length))
 }
 
-/// One frame, which is also a whole journal.
+/// Encodes values as one frame, which is also a complete journal file.
 pub(crate) fn encode(values: &Values) -> Vec<u8> {
     small_file::encode(MAGIC, &encode_records(values))
 }
 
-/// Corrects each frame that has one flipped bit, up to the first other bad frame. Returns the corrected bytes.
+/// Corrects each frame that has one flipped bit, up to the first other bad frame. Returns the positions of the
+/// corrected bytes.
 pub(crate) fn correct_flipped_bits(bytes: &mut [u8]) -> Vec<usize> {
     let is_plausible = |payload: &[u8]| {
         let fits = |(key, value): (&Vec<u8>, &Vec<u8>)| {

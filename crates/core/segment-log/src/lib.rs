@@ -1,7 +1,7 @@
 //! One partition's durable log: segments, sparse indexes, recovery, trimming and the flusher.
 //!
-//! It handles files and the 61-byte headers of record batches, never their records. It does not depend on
-//! Raft, topics or the network. All `unsafe` code of Strandline is in `disk::mapping`.
+//! This crate handles files and the 61-byte headers of record batches, never their records. It does not depend on Raft,
+//! topics or the network. All of its `unsafe` code is in `disk::mapping`.
 //!
 //! ```text
 //! LogDirectory ── disk, clock, sync threads, append journal, recorded ends, runs, space budget

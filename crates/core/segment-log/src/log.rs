@@ -73,13 +73,14 @@ pub struct LogSettings {
     pub segment_age: Option<Duration>,
     /// Approximate distance between sparse index entries, in bytes.
     pub index_interval_bytes: u64,
-    /// What an append waits for.
+    /// Whether an append is acknowledged after it is synced, or as soon as it is written.
     pub durability: Durability,
     /// Maximum bytes zero-filled ahead in one step. The appends of that flush wait until the zeros are synced.
     pub reserve_step_max: u64,
-    /// The most bytes of written batches that stay in memory until they are released.
+    /// The most bytes of written batches that the tail cache keeps until [`Log::release_cached`] drops them.
     pub tail_cache_bytes: u64,
-    /// Whether segments stay small compared with the free space, and the space to settle one is kept free.
+    /// Whether the log is compacted. Its segments then stay small compared with the free space, and enough space is
+    /// kept free to move one of them into a settled file.
     pub is_compacted: bool,
 }
 
@@ -143,18 +144,19 @@ pub struct SegmentInfo {
     pub base_index: LogIndex,
     pub end_offset: Offset,
     pub end_index: LogIndex,
-    /// The bytes of its batches.
+    /// The total size of the segment's batches, in bytes.
     pub bytes: u64,
-    /// The largest timestamp of its records; `None` where it holds control batches only.
+    /// The largest record timestamp; `None` if the segment holds only control batches.
     pub max_timestamp: Option<Timestamp>,
     /// Time of the first append. For the last segment after a restart: the first entry's timestamp, capped at the time
     /// the log was opened.
     pub first_append: Option<Timestamp>,
-    /// When its last record or marker was appended here, or its last entry if it has neither. Where that is unknown, as
-    /// for the last segment after a restart or one whose index was rebuilt, when the log was opened.
+    /// When this replica appended the segment's last record or marker, or its last entry if it has neither. If that is
+    /// unknown, as for the last segment after a restart or for one whose index was rebuilt, this is the time when the
+    /// log was opened.
     pub last_append: Option<Timestamp>,
     pub sealed: bool,
-    /// Whether a read or scrub found damage in it.
+    /// Whether a read or scrub found damage in the segment.
     pub damaged: bool,
 }
 
@@ -182,7 +184,7 @@ impl Drop for LogInner {
         if let Some(settled) = self.settled.get() {
             settled.close();
         }
-        // If the log was stopped, this is already recorded, and the log may have been reopened since.
+        // A stopped log has already recorded its unsynced state, and another handle may have reopened it since.
         if self.state.get_mut().failed.is_none() {
             self.record_unsynced();
         }
@@ -230,7 +232,8 @@ impl Log {
         callback();
     }
 
-    /// Drops the written entries below `end` from the tail cache. Reading them by index then blocks.
+    /// Drops the written entries below `end` from the tail cache. Reading them by index then needs the file, and
+    /// blocks.
     pub fn release_cached(&self, end: LogIndex) {
         let mut state = self.inner.state.lock();
         let end = end.min(state.written.index);
@@ -252,14 +255,14 @@ impl Log {
         self.inner.state.lock().settings.clone()
     }
 
-    /// The run since which the log is in doubt: a power cut may have lost entries that were acknowledged but not
-    /// synced. `None` if it holds everything it acknowledged.
+    /// The run (an opening of the data directory) since which the log is in doubt: a power cut may have lost entries
+    /// that were acknowledged but not synced. `None` if it holds everything it acknowledged.
     pub fn doubt(&self) -> Option<u64> {
         self.inner.shared.runs.doubt_of(&self.inner.path)
     }
 
-    /// Whether the log had acknowledged unsynced entries when it was closed or its process died. They are all present
-    /// again, unless a sync failed.
+    /// Whether the log had acknowledged unsynced entries when it was closed or its process died. The page cache has
+    /// kept those entries, unless a sync failed or [`Log::doubt`] reports a power cut.
     pub fn was_left_unsynced(&self) -> bool {
         self.inner.was_left_unsynced
     }

@@ -3,9 +3,9 @@
 use metrics::{Counter, Histogram, counter, histogram};
 
 pub(crate) struct DiskMeters {
-    /// Writing one run of entries to a segment, without syncing it.
+    /// The time to write contiguous entries to one segment, without syncing them.
     pub(crate) append_seconds: Histogram,
-    /// Syncing a segment or the append journal.
+    /// The time to sync a segment or the append journal.
     pub(crate) sync_seconds: Histogram,
     /// Logs stopped permanently by a failed write or sync.
     pub(crate) failed_syncs: Counter,

@@ -7,7 +7,7 @@ pub enum Bug {
     AcknowledgeBeforeSync,
     /// A vote is not synced.
     SkipVoteSync,
-    /// A vote is saved without the appends before it.
+    /// A vote is saved without waiting for the appends before it.
     SaveVoteWithoutAppends,
     /// A log is truncated at a bad checksum below its recorded end.
     TruncateOnDamage,
@@ -49,11 +49,11 @@ pub enum Bug {
     CommitAbortedOffsets,
     /// A batch that comes after its marker opens a transaction.
     OpenAfterMarker,
-    /// A batch passes for a retry of one in its producer's earlier transaction.
+    /// A batch is mistaken for a retry of a batch in its producer's earlier transaction.
     RetryAcrossMarker,
     /// The cleaner lets an aborted record supersede a committed one.
     SupersedeByAborted,
-    /// The horizon follows the barrier at once.
+    /// The tombstone horizon advances to the barrier without waiting for the tombstone retention.
     DropTombstonesEarly,
     /// A replica keeps its old settled files when it copies later records.
     CopyOnlyNewOffsets,
@@ -97,7 +97,7 @@ impl Bug {
         Self::SkipAbortMarkers,
     ];
 
-    /// The bug with this name in the source.
+    /// Finds a bug by the name of its variant.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|bug| format!("{bug:?}") == name)
     }

@@ -1,7 +1,7 @@
 //! The journal of recorded ends. Everything below a log's recorded end is durable, so bad data there is damage.
 //!
-//! Key: the log's directory, hashed if too long. Value: `u64 end index, u64 end offset`.
-//! The key `\0appends` holds a [`JournalPosition`], which earlier versions ignore.
+//! The key is the log's directory, hashed if too long, and the value is `u64 end index, u64 end offset`. The key
+//! `\0appends` holds the append journal's covered position, a [`JournalPosition`], which earlier versions ignore.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::planted::{self, Bug};
 use crate::small_file::PayloadReader;
 
 pub(crate) const NOTED_ENDS_FILE: &str = "noted-ends";
-/// No path begins with a zero byte.
+/// The key of the covered position. It cannot collide with a log's key, because no path begins with a zero byte.
 pub(crate) const COVERED_KEY: &[u8] = b"\0appends";
 
 /// An exclusive end of a log, as index and offset.
@@ -73,12 +73,14 @@ impl RecordedEnds {
         logs.cloned().collect()
     }
 
-    /// How far the ends cover the append journal; `None` if it has no file.
+    /// The append journal position below which the log ends of all writes are recorded; `None` if the append journal
+    /// has no file.
     pub(crate) fn covered(&self) -> Option<JournalPosition> {
         JournalPosition::decode(self.latest.lock().get(COVERED_KEY)?)
     }
 
-    /// Sets [`RecordedEnds::covered`]. It becomes durable with the next sync, and so no earlier than the ends.
+    /// Sets [`RecordedEnds::covered`]. The position becomes durable with the next sync, and so never before the ends
+    /// that it covers.
     pub(crate) fn cover(&self, position: Option<JournalPosition>) -> Result<(), JournalError> {
         let value = position.map_or_else(Vec::new, JournalPosition::encode);
         self.put(COVERED_KEY.to_vec(), value)
@@ -102,8 +104,8 @@ impl RecordedEnds {
             None => self.put(key(log), Vec::new())?,
         }
         self.journal.sync().inspect_err(|_| {
-            // Restore it, or a retry would assume it is lowered although the file may disagree. An existing key is
-            // never too long.
+            // Restore the old end, or a retry would assume that it is lowered although the file may disagree. This
+            // cannot fail, because an existing key is never too long.
             let _ = self.record(log, noted);
         })
     }
@@ -124,7 +126,7 @@ impl RecordedEnds {
     }
 }
 
-/// The key of a log: its path, or if too long, a checksum of the path and its suffix.
+/// The key of a log: its path, or for a long path, a checksum of it followed by its last bytes.
 pub(crate) fn key(log: &Path) -> Vec<u8> {
     let path = log.as_os_str().as_encoded_bytes();
     if path.len() <= KEY_BYTES_MAX {

@@ -55,7 +55,7 @@ pub(crate) use tolerant_file::TolerantFile;
 /// Entries that should be durable but are unreadable. Any replica with the same indexes and terms can supply copies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MissingRange {
-    /// The file they belong in, relative to the data directory.
+    /// The segment file that the entries belong in, relative to the data directory.
     pub file: PathBuf,
     /// Position of the first bad byte in the file.
     pub byte: u64,

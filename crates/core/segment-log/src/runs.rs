@@ -1,4 +1,5 @@
-//! Detects which `page-cache` logs may have lost acknowledged entries in a power cut.
+//! Tracks the runs (openings) of a data directory, to detect which `page-cache` logs may have lost acknowledged entries
+//! in a power cut.
 //!
 //! A `page-cache` log acknowledges entries that are written but not synced. They survive a killed process, but not a
 //! reboot or remount. So each run (one opening of the data directory) durably records its [`CacheId`] before any
@@ -12,17 +13,17 @@
 //!   key of a log  u64 the run in which the log was last known to hold all that it has acknowledged
 //! ```
 //!
-//! **A log has a key from before its first unsynced acknowledgement** until it is opened with only synced
-//! acknowledgements, regardless of its current setting. It is *in doubt* if a power cut was detected after the run in
-//! its key. Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
+//! **A log has a key from before its first unsynced acknowledgement** until it is reopened in `fsync` mode, even if its
+//! setting changes in between. A log is *in doubt* if a power cut was detected after the run stored under its key.
+//! Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
 //! [`Runs::mark_complete`] records that the log is complete again or the loss is accepted. Logs that always synced
-//! before acknowledging have no key and are never in doubt; nor are logs created after the power cut. The exception
-//! is a power cut together with damage to the append journal, which gives every log a key ([`Runs::doubt_all`]).
+//! before acknowledging have no key and are never in doubt; nor are logs created after the power cut. The exception is
+//! a power cut together with damage to the append journal, which gives every log a key ([`Runs::doubt_all`]).
 //!
-//! [Transient entries](crate::Log::append_unsynced) need no key, because they may be lost.
+//! [Entries appended without a sync](crate::Log::append_unsynced) need no key, because their loss is acceptable.
 //!
-//! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
-//! this run has not opened.
+//! A run ends cleanly only if all logs with a key are synced, including those that a killed earlier run left unsynced
+//! and this run has not opened.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -37,7 +38,7 @@ use crate::recorded_ends::key;
 use crate::small_file::PayloadReader;
 
 pub(crate) const RUNS_FILE: &str = "runs";
-/// No path begins with a zero byte.
+/// The key of the run's own record. It cannot collide with a log's key, because no path begins with a zero byte.
 const RUN_KEY: &[u8] = b"\0run";
 const VERSION: u8 = 1;
 
@@ -59,14 +60,14 @@ pub(crate) struct Runs {
     last: Option<u64>,
     /// Logs that may hold acknowledged, unsynced bytes, each with the last run in which it was known to be complete.
     acks_before_sync: Mutex<BTreeMap<Vec<u8>, u64>>,
-    /// Those of them that are closed and unsynced. Any entry prevents a clean shutdown.
+    /// The logs in `acks_before_sync` that are closed and unsynced. Any entry here prevents a clean shutdown.
     unsynced: Mutex<BTreeMap<Vec<u8>, UnsyncedReason>>,
 }
 
 /// Why a closed log may hold acknowledged bytes that are not on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum UnsyncedReason {
-    /// A killed run or a close left them unsynced. The next open syncs them.
+    /// A killed run or a close left the bytes unsynced. The next open syncs them.
     Sync,
     /// A sync failed. The page cache may mark unwritten data as clean, so later syncs prove nothing.
     FailedSync,
@@ -163,13 +164,13 @@ impl Runs {
         let before = self.acks_before_sync.lock().get(&key(log)).copied();
         self.put(log, stays_lax.then_some(self.run.number))?;
         self.journal.sync().inspect_err(|_| {
-            // An existing key is never too long.
+            // Restore the old value. This cannot fail, because an existing key is never too long.
             let _ = self.put(log, before);
         })
     }
 
-    /// Removes the key of a fully synced or deleted log. Until the next [`Runs::sync`], a power cut puts it in doubt
-    /// needlessly.
+    /// Removes the key of a fully synced or deleted log. A power cut before the next [`Runs::sync`] may still put the
+    /// log in doubt, needlessly.
     pub(crate) fn forget(&self, log: &Path) {
         let is_known = self.acks_before_sync(log);
         if is_known && let Err(error) = self.put(log, None) {
@@ -259,7 +260,7 @@ impl RunRecord {
         let Some(last) = last else {
             return first;
         };
-        // Above every run that a key can name.
+        // After an undecodable record, use a number above every run that a key can name.
         let number = last.map_or(u64::MAX, |last| last.number.saturating_add(1));
         let lives_on = |last: Self| last.cache.is_some() && last.cache == cache;
         let forgot_at = match last {

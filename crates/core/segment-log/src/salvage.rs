@@ -1,7 +1,7 @@
 //! Offline repair for logs that have no other replica: keeps every valid batch at its offset, and fills the gaps.
 //!
-//! Everything here only reads until [`DirectoryRewrite::commit`], so a dry run decides like a real one. It knows neither
-//! what entries and checkpoints mean, nor whether a log has other replicas.
+//! Nothing is written before [`DirectoryRewrite::commit`], so a dry run makes the same decisions as a real one. This
+//! module knows neither what entries and checkpoints mean, nor whether a log has other replicas.
 //!
 //! ```text
 //! SalvageDirectory ── the recorded ends, and the append journal as an overlay of the segment files
@@ -49,7 +49,7 @@ pub enum SalvageError {
 }
 
 impl SalvageError {
-    /// Names the file of an I/O error.
+    /// Returns a function that attaches `file` to an I/O error.
     pub fn at(file: &Path) -> impl Fn(io::Error) -> Self + use<> {
         let file = file.to_owned();
         move |source| Self::Io {
@@ -62,9 +62,9 @@ impl SalvageError {
 /// A damaged or missing file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileFault {
-    /// Relative to the data directory.
+    /// The file, relative to the data directory.
     pub file: PathBuf,
-    /// What is wrong with it.
+    /// A description of the fault.
     pub reason: String,
 }
 
@@ -76,12 +76,12 @@ impl FileFault {
     }
 }
 
-/// What remains of a keyed journal.
+/// The readable part of a keyed journal.
 #[derive(Debug, Default)]
 pub struct SalvagedJournal {
-    /// The latest values of its valid frames.
+    /// The latest values in the journal's valid frames.
     pub values: Values,
-    /// Set unless it is intact.
+    /// The journal's damage; `None` if it is intact.
     pub fault: Option<FileFault>,
     /// Whether values may be missing or outdated.
     pub is_incomplete: bool,
@@ -116,7 +116,7 @@ impl SalvagedJournal {
         })
     }
 
-    /// A journal file with these values.
+    /// Encodes these values as a new journal file.
     pub fn encode(&self) -> Vec<u8> {
         journal::encode(&self.values)
     }
@@ -127,7 +127,7 @@ pub struct SalvageDirectory {
     disk: Arc<dyn Disk>,
     ends: SalvagedJournal,
     runs: SalvagedJournal,
-    /// The append journal's files, and their writes by segment file.
+    /// The append journal's files. `patches` holds their writes, by segment file.
     appends: Vec<PathBuf>,
     patches: BTreeMap<PathBuf, Arc<SegmentPatches>>,
     append_faults: Vec<FileFault>,
@@ -140,14 +140,15 @@ impl SalvageDirectory {
         Self::open_logs(disk, &|_| true)
     }
 
-    /// Keeps in memory only the journaled writes of the wanted logs. The result must not be used for a rewrite.
+    /// Like [`SalvageDirectory::open`], but keeps in memory only the journaled writes of the wanted logs. The result
+    /// must not be used for a rewrite.
     pub fn open_logs(
         disk: Arc<dyn Disk>,
         is_wanted: &dyn Fn(&Path) -> bool,
     ) -> Result<Self, SalvageError> {
         let ends = SalvagedJournal::read(&*disk, Path::new(NOTED_ENDS_FILE))?;
         let io = SalvageError::at(Path::new(""));
-        // Earlier versions did not keep this one.
+        // Earlier versions did not keep the runs journal, so its absence is no fault.
         let runs = match disk.exists(Path::new(RUNS_FILE)).map_err(&io)? {
             true => SalvagedJournal::read(&*disk, Path::new(RUNS_FILE))?,
             false => SalvagedJournal::default(),
@@ -192,7 +193,7 @@ impl SalvageDirectory {
         &self.disk
     }
 
-    /// What is wrong with the journals.
+    /// The faults found in the journals.
     pub fn faults(&self) -> Vec<FileFault> {
         let keyed = self.ends.fault.iter().chain(&self.runs.fault);
         keyed.chain(&self.append_faults).cloned().collect()
@@ -203,7 +204,7 @@ impl SalvageDirectory {
         self.ends.is_incomplete || self.runs.is_incomplete
     }
 
-    /// Whether the last run left an append journal, which only a start may replay for replicated logs.
+    /// Whether the last run left an append journal. For replicated logs, only a starting broker may replay it.
     pub fn has_append_journal(&self) -> bool {
         !self.appends.is_empty() || self.hides_entries
     }
@@ -235,7 +236,7 @@ impl SalvageDirectory {
         if self.runs.fault.is_some() {
             rewrite.replace(RUNS_FILE, self.runs.encode());
         }
-        // Their positions are those of the old segment files.
+        // Set the append journal aside, because its positions refer to the old segment files.
         for file in self.appends {
             rewrite.set_aside(file);
         }

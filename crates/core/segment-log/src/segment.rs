@@ -40,7 +40,8 @@ impl ActiveSegment {
         self.index
             .count(&mut self.facts, batch.header(), aborted, interval);
         self.facts.first_append = self.facts.first_append.or(Some(now));
-        // Elections and a window's commands must not keep records from ageing.
+        // Internal entries, such as those of elections or of a queue over this topic, must not keep records from
+        // ageing.
         let has_offsets = self.facts.end_offset > self.facts.name.base_offset;
         if !has_offsets || !batch.header().is_internal() {
             self.facts.last_append = Some(now);

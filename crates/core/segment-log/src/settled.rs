@@ -1,11 +1,11 @@
-//! Settled files: the records of a partition that have left its Raft log.
+//! Settled files: the compacted records of a partition, which the cleaner has moved out of its Raft log.
 //!
 //! ```text
 //! offsets   log start ── settled: gaps, no log indexes ──▶ settled end ── segments: dense ──▶ log end
 //! ```
-//! They hold only committed records whose transactions are committed too. Files never change: a [`SettledWriter`] replaces
-//! adjoining ones by a new one, and replacing the manifest is its only commit point. This module does not decide which
-//! records stay.
+//! Settled files hold only records that Raft has committed, and none of an open or aborted transaction. A file never
+//! changes: a [`SettledWriter`] replaces adjacent files with a new one, and commits only by replacing the manifest,
+//! which lists the files. This module does not decide which records stay.
 
 mod copy;
 pub(crate) mod file;
@@ -35,12 +35,13 @@ use manifest::{MANIFEST_FILE, SettledManifest, file_id, file_name};
 pub struct SettledFiles {
     shared: Arc<DirectoryContext>,
     path: PathBuf,
-    /// Whether the log still owns its directory. Held while a name in it changes; taken before `state`.
+    /// Whether the log still owns its directory. Locked while files in it are created, replaced or deleted, and always
+    /// before `state`.
     is_open: Mutex<bool>,
     state: Mutex<SettledState>,
 }
 
-/// An end offset (exclusive) at a batch's boundary, and a term between those of the batches on either side.
+/// An exclusive end offset at a batch boundary, with a term that lies between the terms of the batches on either side.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SettledEnd {
@@ -52,15 +53,16 @@ pub struct SettledEnd {
 struct SettledState {
     manifest: Arc<SettledManifest>,
     next_id: u64,
-    /// How far the log's snapshot relies on the files. Only a lost manifest ends below it.
+    /// The end up to which the log's snapshot relies on the files. The manifest ends below it only if it was lost.
     required: Option<SettledEnd>,
-    /// Unnamed files below this id may be those of a lost manifest. They stay until it reaches `required`.
+    /// Files below this id that the manifest does not list may belong to a lost manifest. They are kept until the
+    /// manifest reaches `required`.
     unnamed_below: u64,
     damaged: BTreeSet<u64>,
     /// Whether there may be files that the manifest does not name.
     has_leftovers: bool,
     has_writer: bool,
-    /// The part of an interrupted copy that is left.
+    /// The offsets that an interrupted copy has not copied yet.
     uncopied: Range<Offset>,
 }
 
@@ -80,7 +82,7 @@ pub(crate) fn is_settled_name(name: &str) -> bool {
 }
 
 impl SettledFiles {
-    /// For a directory without any.
+    /// An empty set, for a log directory without settled files.
     pub(crate) fn empty(shared: &Arc<DirectoryContext>, path: &Path) -> Arc<Self> {
         Arc::new(Self {
             shared: shared.clone(),
@@ -90,7 +92,8 @@ impl SettledFiles {
         })
     }
 
-    /// Reads the manifest. Fails only for transient reasons: [`SettledFiles::require`] shows whether a lost one matters.
+    /// Reads the manifest. A lost manifest counts as empty, and [`SettledFiles::require`] later shows whether the loss
+    /// matters. Fails only if a later attempt may succeed.
     pub(crate) fn open(
         shared: &Arc<DirectoryContext>,
         path: &Path,
@@ -135,12 +138,12 @@ impl SettledFiles {
         Ok(files)
     }
 
-    /// Ends all changes, after the one in progress.
+    /// Waits for the change in progress, and makes all later changes fail.
     pub(crate) fn close(&self) {
         *self.is_open.lock() = false;
     }
 
-    /// Declares how far the log's snapshot relies on the files. Whatever they lack of that is damage.
+    /// Declares how far the log's snapshot relies on the files. If they end below `end`, that counts as damage.
     pub fn require(&self, end: SettledEnd) {
         let mut state = self.state.lock();
         state.required = Some(end);
@@ -149,7 +152,7 @@ impl SettledFiles {
         }
     }
 
-    /// The offsets that are read from here, and not from segments.
+    /// The offsets that are read from settled files instead of segments.
     pub fn offsets(&self) -> Range<Offset> {
         let state = self.state.lock();
         state.manifest.start..state.end()
@@ -160,12 +163,12 @@ impl SettledFiles {
         self.manifest().end() >= end
     }
 
-    /// The files, ascending and adjoining.
+    /// The settled files in offset order. Each begins where the previous one ends.
     pub fn entries(&self) -> Vec<SettledEntry> {
         self.manifest().files.clone()
     }
 
-    /// A file that needs a [`SettledCopy`], relative to the data directory.
+    /// A damaged file or lost manifest that needs a [`SettledCopy`], if any, relative to the data directory.
     pub fn damaged_file(&self) -> Option<PathBuf> {
         let state = self.state.lock();
         match state.lacking() {
@@ -174,7 +177,7 @@ impl SettledFiles {
         }
     }
 
-    /// Whether a writer is at work, or has left files for [`SettledWriter::trim`].
+    /// Whether a writer exists, or an earlier one has left files that [`SettledWriter::trim`] must delete.
     pub fn is_untidy(&self) -> bool {
         let state = self.state.lock();
         state.has_leftovers || state.has_writer

@@ -1,4 +1,4 @@
-//! The frame of our small files: term table, log start, index, checkpoint, snapshot.
+//! The checksummed frame around the content of small files: term table, log start, index, checkpoint and snapshot.
 //!
 //! ```text
 //!  0  magic    4 bytes, names the kind and version of the payload
@@ -6,7 +6,7 @@
 //!  8  crc      u32      CRC-32 of magic, length and payload
 //! 12  payload
 //! ```
-//! All numbers are big-endian. It does not know what a payload means.
+//! All numbers are big-endian. This module does not know what a payload means.
 
 use thiserror::Error;
 
@@ -100,7 +100,8 @@ pub(crate) fn first_frame(magic: [u8; 4], bytes: &[u8]) -> Option<(&[u8], usize)
     Some((decode(magic, bytes.get(..length)?).ok()?, length))
 }
 
-/// Whether a frame ends in a zero where another byte would match its checksum.
+/// Whether the frame's last byte is zero, and some other value there would match the checksum. This indicates a write
+/// that was torn just before its end.
 pub(crate) fn lacks_last_byte(frame: &[u8]) -> bool {
     let Some((head, [payload @ .., 0])) = frame.split_first_chunk::<FRAME_BYTES>() else {
         return false;

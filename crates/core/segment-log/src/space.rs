@@ -25,14 +25,16 @@ pub use ballast::with_start_ballast;
 use floors::{LogDemand, SpaceFloors};
 use overdrafts::Overdrafts;
 
-/// The slack covers smaller checkpoints and settled files.
+/// Checkpoints and files to be cleaned get space kept free for them from this size on. The slack in [`floors`] covers
+/// smaller ones.
 const LARGE_STATE_BYTES: u64 = 64 << 10;
-/// Preallocation leaves this much to producers: the append journal keeps its space until a file is full.
+/// Preallocation must leave this much to producers, because the append journal frees its space only once a file is
+/// full.
 const AHEAD_MARGIN_BYTES: u64 = 16 << 20;
 /// The most bytes claimed between two queries of the filesystem.
 const REFRESH_BYTES_MAX: u64 = 1 << 20;
 
-/// There is not enough space.
+/// A reservation failed because the disk has too little free space.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{} needs {needed} bytes, {free} are free and {kept_back} of them are kept back; delete data or enlarge the disk", path.display())]
 pub struct NoSpace {
@@ -88,14 +90,14 @@ pub(crate) struct SpaceBudget {
     unwritten: AtomicU64,
     logs: AtomicU64,
     ballast: Arc<Ballast>,
-    /// Whether `refused` is non-empty; read by every write.
+    /// Whether `BudgetState::refused` is non-empty. Every write reads this flag, to avoid the lock.
     has_refused: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct BudgetState {
-    /// Logs whose last write failed for lack of space; `statvfs` ignores user and group quotas. Tracked per log,
-    /// because the metadata log must still be able to delete a topic.
+    /// Logs whose last write failed for lack of space. `free` may not show this, because `statvfs` ignores user and
+    /// group quotas. It is tracked per log, because the metadata log must still be able to delete a topic.
     refused: BTreeSet<PathBuf>,
     /// Free bytes at the last query.
     free: u64,
@@ -105,9 +107,9 @@ struct BudgetState {
     reserved: u64,
     /// Bytes of all reservations so far.
     reserved_total: u64,
-    /// Only the logs that have needed one.
+    /// The space that each log needs kept free. A log gets an account only when it first needs one.
     accounts: BTreeMap<PathBuf, LogAccount>,
-    /// How often each log is open: readers may keep a retired one beside its successor.
+    /// The number of open instances of each log: readers may keep a retired instance alive after the log is reopened.
     open: BTreeMap<PathBuf, u32>,
     floors: SpaceFloors,
     overdrafts: Overdrafts,
@@ -116,15 +118,15 @@ struct BudgetState {
 #[derive(Debug, Default)]
 struct LogAccount {
     demand: LogDemand,
-    /// The first index and the number of sealed segments for which the largest segment is known.
+    /// The log's first index and number of sealed segments when its largest segment was last computed.
     sealed: Option<(LogIndex, usize)>,
-    /// The size of its largest file of each [`CleanedFile`] kind.
+    /// The size of the log's largest file of each [`CleanedFile`] kind.
     cleaned_bytes: [u64; 2],
-    /// Whether its segments may be as large as its checkpoint.
+    /// Whether the log's segments may grow as large as its checkpoint.
     grows_with_state: bool,
 }
 
-/// What the cleaner copies records out of.
+/// The kind of file that the cleaner copies records out of.
 #[derive(Clone, Copy)]
 pub(crate) enum CleanedFile {
     Segment,
@@ -156,7 +158,8 @@ impl SpaceBudget {
         self.reserve_between([SpacePriority::Moving; 2], disk, log, bytes)
     }
 
-    /// Reserves space down to the mean of two priorities' floors.
+    /// Reserves space, leaving free the average of the two priorities' floors. An overdraft is that of the first
+    /// priority.
     pub(crate) fn reserve_between(
         self: &Arc<Self>,
         [priority, other]: [SpacePriority; 2],
@@ -171,7 +174,8 @@ impl SpaceBudget {
             // Space may have been freed since the last query.
             self.refresh(&mut state, disk);
         }
-        // The retry of a pending write detects when space is back. Without one, the next batch must probe.
+        // After a failed write, refuse only while some write is pending, because its retry will detect when space is
+        // back. Otherwise the next batch must be admitted as a probe.
         let is_refused = state.refused.contains(log) && self.unwritten.load(Ordering::Relaxed) > 0;
         let mut fits = !is_refused && state.has(bytes, kept_back);
         if fits {
@@ -198,13 +202,13 @@ impl SpaceBudget {
         })
     }
 
-    /// The headroom after a new query. `None` if the disk does not answer.
+    /// Queries the filesystem again and returns the headroom; `None` if the query fails.
     pub(crate) fn measure_headroom(&self, disk: &dyn Disk) -> Option<DiskHeadroom> {
         let has_answered = self.refresh(&mut self.state.lock(), disk);
         has_answered.then(|| self.headroom())
     }
 
-    /// What each priority may still write.
+    /// The bytes that each priority may still write.
     pub(crate) fn headroom(&self) -> DiskHeadroom {
         let state = self.state.lock();
         let free = state.free.saturating_sub(state.claimed);
@@ -220,7 +224,8 @@ impl SpaceBudget {
         self.state.lock().reserved_total
     }
 
-    /// `largest` scans the segments, so it is called only if `sealed` has changed.
+    /// Sets a log's debt. `largest` scans the segments, so it is called only if `sealed` has changed since the last
+    /// call.
     pub(crate) fn set_debt(
         &self,
         log: &Path,
@@ -252,8 +257,8 @@ impl SpaceBudget {
         (self.state.lock()).change(log, |account| account.grows_with_state = true);
     }
 
-    /// Whether a segment may have this many bytes, although its log's settings allow fewer. It leaves as much again to
-    /// producers, so on a full disk it is small and fits the space that [`floors`] keeps for commits.
+    /// Whether a segment may grow to `bytes`, beyond its log's segment size. Producers must still have that many bytes
+    /// available, so on a full disk the segment stays small and fits the space that [`floors`] keeps for commits.
     pub(crate) fn lets_segment_grow(&self, log: &Path, bytes: u64) -> bool {
         let state = self.state.lock();
         let account = state.accounts.get(log);
@@ -261,7 +266,7 @@ impl SpaceBudget {
             && state.has(bytes, self.floor(&state, SpacePriority::Producing))
     }
 
-    /// Keeps the space to clean a log's largest file of this kind.
+    /// Keeps enough space free to clean the log's largest file of this kind, whose size is `bytes`.
     pub(crate) fn keep_for_cleaner(&self, log: &Path, kind: CleanedFile, bytes: u64) {
         let (mut state, mut old) = (self.state.lock(), 0);
         if bytes >= LARGE_STATE_BYTES || state.accounts.contains_key(log) {
@@ -384,7 +389,8 @@ impl SpaceBudget {
         }
     }
 
-    /// Returns whether the disk has answered. If not it counts as full, so that nothing is admitted that could then fail.
+    /// Queries the filesystem, and returns whether that succeeded. After a failure the disk counts as full, so that no
+    /// write is admitted that could then fail.
     fn refresh(&self, state: &mut BudgetState, disk: &dyn Disk) -> bool {
         let free = disk.free_bytes().ok();
         state.free = free.unwrap_or(0);
@@ -394,7 +400,7 @@ impl SpaceBudget {
 }
 
 impl BudgetState {
-    /// Keeps the maximum over all accounts, one of which has changed.
+    /// Updates the size of the largest file to be cleaned, after one account's size has changed from `old` to `new`.
     fn replace_cleaned(&mut self, old: u64, new: u64) {
         let largest = &mut self.floors.cleaned_bytes;
         *largest = match new < old && old == *largest {

@@ -1,4 +1,5 @@
-//! Caches the newest entries until they are released: many headers and a few whole batches. Staged entries are never evicted.
+//! The tail cache: keeps a log's newest entries in memory until they are released, as many headers and a few whole
+//! batches. Staged entries are never evicted.
 
 use std::collections::VecDeque;
 
@@ -6,19 +7,19 @@ use bytes::Bytes;
 use model::batch::{Batch, BatchHeader};
 use model::{LogIndex, Offset};
 
-/// Per-log limits on cached written entries. They shrink as the number of logs grows, because a slow follower keeps
-/// all of them from being released.
+/// Per-log limits on cached written entries. They shrink as the number of logs grows, because one slow follower can
+/// keep the entries of all logs from being released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TailLimits {
     batch_bytes_max: u64,
     headers_max: usize,
 }
 
-/// Batches of all logs together, in bytes.
+/// The limit on the cached batches of all logs together, in bytes.
 const BATCH_BYTES_TOTAL: u64 = 256 << 20;
-/// Headers of all logs together: 160 bytes each.
+/// The limit on the cached headers of all logs together. Each takes 160 bytes.
 const HEADERS_TOTAL: u64 = 256 << 10;
-/// Headers of one log. With those that are staged meanwhile they fit into a buffer of 2,048.
+/// The limit on the cached headers of one log. It leaves space for newly staged entries in a buffer of 2,048.
 const HEADERS_MAX: u64 = 1536;
 /// Per-log minimum, so that replication reads from memory however many logs there are.
 const BATCH_BYTES_MIN: u64 = 16 << 10;
@@ -40,7 +41,7 @@ impl TailLimits {
 
 pub(crate) struct CachedEntry {
     pub(crate) header: BatchHeader,
-    /// `None` once evicted.
+    /// The whole batch; `None` once it is evicted and only the header remains.
     pub(crate) batch: Option<Batch>,
 }
 
@@ -51,14 +52,15 @@ pub(crate) struct TailCache {
     /// The number of leading entries whose batch was evicted.
     stripped: usize,
     batch_bytes: u64,
-    /// The base offsets of the last two runs of entries, which are probably in the page cache, released or not.
+    /// The base offsets of the last two generations of appended entries. These entries are probably in the page cache,
+    /// even if they were released from this cache.
     recent: Option<[Offset; 2]>,
-    /// The length of the newer run.
+    /// The number of entries in the newer generation. A new one begins once this reaches half of the header limit.
     run_entries: usize,
 }
 
 impl TailCache {
-    /// Empties it; the next entry is `next`.
+    /// Empties the cache. The next entry pushed has the index `next`.
     pub(crate) fn restart(&mut self, next: LogIndex) {
         *self = Self {
             first: next,
@@ -135,7 +137,7 @@ impl TailCache {
         if self.run_entries >= limits.headers_max / 2 {
             self.run_entries = 0;
         }
-        // A burst, or a time with fewer logs, has left a large buffer.
+        // Shrink a large buffer left by a burst, or by a time when fewer logs shared the limit.
         if self.entries.capacity() > 4 * limits.headers_max {
             self.entries.shrink_to(2 * limits.headers_max);
         }

@@ -5,8 +5,8 @@
 //!  8  u64  its first index  | one of these per term, ascending
 //! 16  u64  its first offset/
 //! ```
-//! in the frame of `small_file`, magic `SLt1`. It is durable before the first batch of a term is written.
-//! A batch's CRC does not cover its term; this table does.
+//! in the frame of `small_file`, magic `SLt1`. The table is durable before the first batch of a term is written. A
+//! batch's CRC does not cover its term, so this table protects it.
 
 use std::io;
 use std::path::Path;
@@ -79,7 +79,7 @@ impl TermTable {
     pub(crate) fn end_of(&self, wanted: Term, log_end: Offset) -> Option<TermEnd> {
         let behind = self.starts.partition_point(|start| start.term <= wanted);
         let last = behind.checked_sub(1).and_then(|at| self.starts.get(at));
-        // For a purged term it suffices that it ended before the first known one.
+        // For a purged term, report the start of the first known term, which is an upper bound on its end.
         let term = last.map_or(wanted, |start| start.term);
         let end = match self.starts.get(behind) {
             Some(next) => next.offset,

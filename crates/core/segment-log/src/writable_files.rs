@@ -1,7 +1,7 @@
 //! Bounds the number of logs whose last segment is open for writing, so that a broker can hold more logs than it may
 //! open files.
 //!
-//! The log that opened its file first closes it first. That costs it a sync, and its next append another one.
+//! The log that opened its file first must close it first. Closing costs the log a sync, and its next append another.
 
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
@@ -29,9 +29,9 @@ impl WritableFiles {
     pub(crate) fn add(&self, log: Weak<LogInner>) {
         let mut logs = self.logs.lock();
         if logs.len() == logs.capacity() {
-            // The entry of a dropped log keeps that log's allocation.
+            // Remove the entries of dropped logs, because a `Weak` keeps the log's allocation alive.
             logs.retain(|log| log.strong_count() > 0);
-            // So that as many logs are added before the next sweep as this one kept.
+            // Reserve as many slots as were kept, so that the cost of the next sweep is amortized.
             let kept = logs.len();
             logs.reserve(kept);
         }

@@ -1,9 +1,9 @@
 //! Limits the number and age of connections without a `Hello`.
 //!
 //! Anything that reaches the port can connect and stay silent, or speak TLS or HTTP/2 and never send a `Hello`. Such a
-//! connection is closed if that takes too long. Beyond [`HANDSHAKES_MAX`], the host with the most pending connections
-//! loses its oldest, so that a flood displaces only its own: refusing the newest instead would let silent connections
-//! keep brokers out. A connection carries one stream and is closed when that stream ends.
+//! connection is closed at a deadline. Beyond [`HANDSHAKES_MAX`], the host with the most pending connections loses its
+//! oldest, so that a flood displaces only its own: refusing the newest instead would let silent connections keep
+//! brokers out. A connection carries one stream and is closed when that stream ends.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -75,7 +75,7 @@ impl HandshakeLimiter {
     }
 }
 
-/// An IPv6 host may own a whole /64.
+/// The host that an address counts against. An IPv6 host may own a whole /64, so only that prefix is used.
 fn host_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
@@ -87,12 +87,13 @@ fn host_of(address: IpAddr) -> IpAddr {
 pub(crate) struct ConnectionDeadline {
     /// Whether the handshake has completed.
     is_open: AtomicBool,
-    /// `None`: no deadline.
+    /// The deadline; `None` if the connection has none.
     ends: watch::Sender<Option<Instant>>,
 }
 
 impl ConnectionDeadline {
-    /// Leaves the limit and clears the deadline after an accepted `Hello`.
+    /// Marks the handshake as complete after an accepted `Hello`. The connection then has no deadline, and no longer
+    /// counts as pending.
     pub(super) fn open(&self) {
         self.is_open.store(true, Ordering::Release);
         self.ends.send_replace(None);
@@ -114,15 +115,15 @@ impl ConnectionDeadline {
     }
 }
 
-/// What a request learns about its connection.
+/// The details of a connection that its request handler needs.
 #[derive(Clone)]
 pub(super) struct PeerConnectInfo {
     pub(super) gate: Arc<ConnectionDeadline>,
-    /// The broker of the other end's certificate; `None` in plaintext.
+    /// The broker named by the peer's certificate; `None` on a plaintext connection.
     pub(super) certified: Option<BrokerId>,
 }
 
-/// A socket whose reads time out at its gate's deadline.
+/// A socket whose reads time out at the connection's deadline.
 pub(super) struct DeadlineStream {
     stream: Socket,
     gate: Arc<ConnectionDeadline>,

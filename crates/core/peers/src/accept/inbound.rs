@@ -26,7 +26,7 @@ struct Inbound {
     link: Arc<PeerLink>,
     /// The peer's `Hello`, with its latest membership status.
     hello: Hello,
-    /// Set by the first frame after the `Hello`.
+    /// The stream's right to deliver, taken at the first frame after the `Hello`.
     turn: Option<StreamFence>,
     is_plain: bool,
     closed: ClosedExchange,
@@ -163,7 +163,7 @@ impl Inbound {
         let broker = self.hello.broker;
         let shared = self.shared.clone();
         let turn = self.turn.get_or_insert_with(|| shared.fences.begin(broker));
-        // Delivering under the turn's lock orders this message before all messages of a newer stream.
+        // Delivering under the fence's lock orders this message before all messages of a newer stream.
         let mut deliver = Ok(());
         let (hello, replies, link) = (&mut self.hello, &self.replies, &self.link);
         let is_current = turn.deliver(|| {
@@ -201,7 +201,7 @@ fn take(
             hello.standing = standing;
             shared.check_peer(hello).map_err(InboundEnd::Refused)?;
             shared.record_status(hello, round);
-            // A broker drops the gossip that reaches it before it is a member.
+            // Send the gossip again, because the peer dropped whatever reached it before it was a member.
             if is_of_my_cluster(shared, hello) && shared.leaders.repeat(hello.broker) {
                 link.outbox.gossip();
             }

@@ -147,7 +147,7 @@ fn connections(
 ) -> BoxStream<'static, io::Result<DeadlineStream>> {
     stream::poll_fn(move |context| accepted.poll_recv(context))
         .map(move |connection| authenticate(shared.clone(), connection))
-        // More than the limiter leaves pending, so that silent connections never hold up a new one.
+        // Run more handshakes than the limiter leaves pending, so that silent connections never delay a new one.
         .buffer_unordered(2 * HANDSHAKES_MAX)
         .filter_map(|stream| ready(stream.map(Ok)))
         .boxed()
@@ -172,7 +172,7 @@ async fn authenticate(
     None
 }
 
-/// `strandline.internal.v1.Peer`.
+/// The gRPC service `strandline.internal.v1.Peer`.
 #[derive(Clone)]
 struct PeerConnectService(Arc<PeerContext>);
 
@@ -199,7 +199,7 @@ impl Service<Request<Body>> for PeerConnectService {
             return ready(Ok(status.into_http()));
         };
         let limits = &self.0.settings.limits;
-        // Twice the sender's own limit: it may have abandoned requests that are still open here.
+        // Allow twice the sender's own limit, because the sender may have abandoned requests that are still open here.
         let replies = Replies::new(2 * limits.queue_bytes_max, limits.frame_bytes_max);
         let incoming = Incoming::new(request.into_body(), limits.frame_bytes_max);
         let sent = ReplyStream {

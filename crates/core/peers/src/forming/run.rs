@@ -138,8 +138,8 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
     }
 }
 
-/// Registers this broker through a connected member. For a broker that is already a member, but that the metadata
-/// leader may have lost track of. An error is a sentence for the operator.
+/// Registers this broker again through a connected member. Use this for a broker that is already a member, but that the
+/// metadata leader may have lost track of. An error is a sentence for the operator.
 #[boxed]
 pub async fn announce(network: &PeerNetwork, joining: &dyn JoinCodec) -> Result<(), String> {
     let peers = network.peers().into_iter();

@@ -6,7 +6,7 @@ use super::{ClusterBootstrap, FOUNDER, PeerView};
 use crate::MembershipStatus;
 
 impl ClusterBootstrap {
-    /// What this broker waits for; empty once it is a member.
+    /// Sentences for the operator that say what this broker waits for; empty once it is a member.
     pub fn waits_for(&self) -> Vec<String> {
         if self.done {
             return Vec::new();
@@ -43,7 +43,7 @@ impl ClusterBootstrap {
         reasons
     }
 
-    /// What an initial broker other than the founder waits for.
+    /// Explains what an initial broker other than the founder waits for.
     fn of_founder(&self) -> Option<String> {
         match (self.peers.get(&FOUNDER), self.me.standing) {
             (None, MembershipStatus::Promised(promise)) => Some(format!(
@@ -62,7 +62,7 @@ impl ClusterBootstrap {
         }
     }
 
-    /// What currently prevents forming a cluster with another initial broker.
+    /// Explains what currently prevents forming a cluster with another initial broker, if anything does.
     fn of_other(&self, broker: BrokerId, view: Option<&PeerView>) -> Option<String> {
         let Some(view) = view else {
             return Some(format!(

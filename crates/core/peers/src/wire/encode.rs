@@ -12,11 +12,11 @@ use super::{PeerFrame, WireOutcome};
 use crate::forming::PromiseRound;
 use crate::{GroupLeadership, Hello, MembershipStatus, PeerReply, PeerRequest};
 
-/// `entries` of Request and of Reply.
+/// The protobuf field number of `entries` in `Request` and in `Reply`.
 const ENTRIES_FIELD: u32 = 5;
-/// `request` of Frame.
+/// The protobuf field number of `request` in `Frame`.
 const REQUEST_FIELD: u32 = 3;
-/// `reply` of Frame.
+/// The protobuf field number of `reply` in `Frame`.
 const REPLY_FIELD: u32 = 4;
 
 pub(crate) fn write(writer: &mut MessageWriter, message: PeerFrame) {

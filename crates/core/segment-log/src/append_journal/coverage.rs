@@ -1,24 +1,25 @@
-//! How far the recorded ends cover the append journal, and what follows for damage to it.
+//! The *covered position* of the append journal, and the classification of damage below and above it.
 //!
-//! The ends of a frame's logs are recorded after its sync, and then the position after the frame. Both become durable
-//! with the next sync of the recorded ends. So a log that lacks entries of a frame below that position is found damaged
-//! when it is opened. Damage above it may hide acknowledged entries of any log.
+//! After a frame is synced, the ends of its logs are recorded, and then the position after the frame is recorded as
+//! covered. Both become durable with the next sync of the recorded ends. If a frame below the covered position is lost,
+//! a log that lacks its entries is therefore found damaged when it is opened. Damage above the covered position may
+//! hide acknowledged entries of any log.
 
 use std::path::PathBuf;
 
 use crate::small_file::PayloadReader;
 
-/// A position in the journal of one run. Stored with the recorded ends as three `u64`, while that file exists.
+/// A position in the journal of one run. Stored with the recorded ends as three `u64`, while its journal file exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct JournalPosition {
     pub(super) run: u64,
-    /// Names the file.
+    /// The number of frames in earlier files, which identifies the file.
     pub(super) frames_before: u64,
     pub(super) byte: u64,
 }
 
 impl JournalPosition {
-    /// Whether no later run has changed the logs since.
+    /// Whether the position belongs to `last_run` or a later run, so that no other run has changed the logs since.
     pub(crate) fn is_current(self, last_run: Option<u64>) -> bool {
         last_run <= Some(self.run)
     }
@@ -38,7 +39,7 @@ impl JournalPosition {
     }
 }
 
-/// Something wrong with a journal file.
+/// A torn tail, corrected bit or damaged range in a journal file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JournalFlaw {
     pub(crate) file: PathBuf,
@@ -51,9 +52,9 @@ pub(crate) enum JournalFlawKind {
     /// An incomplete frame, which was never acknowledged.
     TornTail,
     CorrectedBit,
-    /// Frames are lost, and the recorded ends show which logs need them.
+    /// Frames below the covered position are lost. The recorded ends show which logs needed them.
     Covered,
-    /// Frames are lost, of any log.
+    /// Frames above the covered position are lost. Any log may lack acknowledged entries.
     Uncovered,
 }
 

@@ -17,7 +17,7 @@ use crate::log::LogInner;
 use crate::space::SpaceBudget;
 
 const PREFIX: &str = "appends.";
-/// If freeing files is slower than filling them, logs sync their own files.
+/// The most files at a time. At this limit, if freeing is slower than filling, logs sync their own files.
 const FILES_MAX: usize = 3;
 /// Bytes of zeros preallocated after the frames, so that a sync need not update the file size.
 const AHEAD_BYTES: u64 = 1 << 20;
@@ -26,9 +26,9 @@ const AHEAD_BYTES: u64 = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StoredJournal {
     pub(crate) path: PathBuf,
-    /// The run of the data directory that wrote it.
+    /// The run of the data directory that wrote the file.
     pub(super) run: u64,
-    /// The number of frames in the files before it.
+    /// The number of frames in the earlier files of that run.
     pub(super) frames_before: u64,
     /// End position of the valid frames of an open file; `None` for a file left by a crash.
     pub(super) end: Option<u64>,
@@ -67,7 +67,7 @@ struct JournalFile {
 pub(super) struct JournalFiles {
     run: u64,
     list: VecDeque<JournalFile>,
-    /// How many files have left the list.
+    /// The number of files that were deleted and removed from `list`.
     freed: u64,
     frame: FrameWriter,
     pub(super) is_stopped: bool,
@@ -99,7 +99,7 @@ impl JournalFiles {
         Ok(self.has_full())
     }
 
-    /// Numbers the files of this run that are not deleted.
+    /// The sequence numbers of this run's files that are not deleted yet.
     pub(super) fn numbers(&self) -> Range<u64> {
         self.freed..self.freed + self.list.len() as u64
     }
@@ -139,7 +139,8 @@ impl JournalFiles {
         Ok(())
     }
 
-    /// Writes and syncs one frame. With a budget, fails unless unreserved space is available.
+    /// Writes and syncs one frame. If `ahead` is given and the frame extends the file, first preallocates more space,
+    /// and fails unless that much is unreserved.
     pub(super) fn append(
         &mut self,
         ahead: Option<(&dyn Disk, &SpaceBudget)>,

@@ -27,7 +27,7 @@ const FORGOTTEN: u8 = 2;
 /// Buffer capacity retained between frames, in bytes.
 const KEPT_BYTES: usize = 256 << 10;
 
-/// A random marker shared by all frames of a file.
+/// A random marker shared by all frames of a file. A scan searches for it to find the next frame after damage.
 pub(super) type FrameMark = [u8; MARK_BYTES];
 
 /// Builds frames.

@@ -32,12 +32,13 @@ pub(crate) struct SegmentWrites<'a> {
 pub(crate) struct ReplayedWrite<'a> {
     pub(crate) position: u64,
     pub(crate) bytes: &'a [u8],
-    /// Whether a lost frame after it may have invalidated it.
+    /// Whether a later frame is lost, which may have invalidated this write.
     may_be_stale: bool,
 }
 
 impl ReplayedWrite<'_> {
-    /// Whether the log may have been truncated since, and the file holds other entries here.
+    /// Whether this write must be skipped: a lost frame may have invalidated it for a truncation, and the segment file
+    /// holds different, non-zero bytes at its position.
     pub(crate) fn is_superseded(&self, file: &dyn DiskFile) -> io::Result<bool> {
         if !self.may_be_stale {
             return Ok(false);
@@ -63,7 +64,8 @@ pub(crate) struct JournalReplay<'a> {
 }
 
 impl<'a> JournalReplay<'a> {
-    /// `covered` is the position that was stored with the recorded ends.
+    /// Makes the first pass, which finds the flaws and the invalidations. `covered` is the covered position that was
+    /// stored with the recorded ends.
     pub(crate) fn read(
         disk: &'a dyn Disk,
         journal: &'a [StoredJournal],

@@ -6,28 +6,28 @@ use super::frame::{self, AppendRecord, MAGIC, MARK_BYTES};
 use crate::flipped_bit::correct_frame;
 use crate::small_file::{self, FRAME_BYTES};
 
-/// The length of a file's first frame, and the least of any.
+/// The length of a frame without records. A file's first frame is empty, and no frame is shorter.
 const EMPTY_FRAME_BYTES: usize = FRAME_BYTES + MARK_BYTES;
 /// A device writes this many bytes or none of them.
 const SECTOR_BYTES: usize = 512;
 
-/// What a journal file holds.
+/// The layout of a journal file, as byte positions.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct JournalScan {
     /// The valid frames after the first.
     pub(super) frames: Vec<Range<usize>>,
-    /// The bytes in which a flipped bit was corrected.
+    /// The positions of the bytes in which a flipped bit was corrected.
     pub(super) corrected: Vec<usize>,
     /// Bytes that were synced and are unreadable. Damage at the tail ends at `usize::MAX`.
     pub(super) damaged: Vec<Range<usize>>,
-    /// Whether an incomplete frame follows.
+    /// Whether an incomplete frame follows the last valid one.
     pub(super) is_torn: bool,
     /// Where the last valid frame ends.
     pub(super) end: usize,
 }
 
 impl JournalScan {
-    /// Corrects single flipped bits in `bytes`.
+    /// Scans a file's bytes, and corrects single flipped bits in place.
     pub(super) fn of(bytes: &mut [u8]) -> Self {
         let mut scan = Self::default();
         let Some(mark) = scan.mark(bytes) else {
@@ -51,7 +51,7 @@ impl JournalScan {
                 scan.corrected.push(at + byte);
                 continue;
             }
-            // Each frame is synced before the next one is written.
+            // Each frame is synced before the next one is written, so a bad frame with a successor is not a torn tail.
             let after = rest.get(EMPTY_FRAME_BYTES..).unwrap_or_default();
             let Some(found) = after.windows(MARK_BYTES).position(|bytes| bytes == mark) else {
                 scan.is_torn = is_torn(rest, at);
@@ -78,7 +78,8 @@ impl JournalScan {
         })
     }
 
-    /// The file's mark, from its first frame or else its second. Later bytes may be a client's.
+    /// Reads the file's marker from its first frame, or else its second. Later bytes cannot be trusted for this,
+    /// because a client's records may look like a frame.
     fn mark(&mut self, bytes: &mut [u8]) -> Option<frame::FrameMark> {
         if small_file::first_frame(MAGIC, bytes).is_none() {
             let is_empty = |payload: &[u8]| payload.len() == MARK_BYTES;
@@ -91,8 +92,8 @@ impl JournalScan {
     }
 }
 
-/// Whether the invalid frame that starts `rest`, at byte `at` of the file, may be an interrupted write. That leaves
-/// whole sectors, or the frame's end, as the zeros that were there before.
+/// Whether the invalid frame that starts `rest`, at byte `at` of the file, may be an interrupted write. An interrupted
+/// write leaves whole sectors, or the frame's end, as the zeros that were there before.
 fn is_torn(rest: &[u8], at: usize) -> bool {
     let length = small_file::framed_length(rest).filter(|_| rest.starts_with(&MAGIC));
     let Some(frame) = rest.get(..length.unwrap_or(0).max(EMPTY_FRAME_BYTES)) else {

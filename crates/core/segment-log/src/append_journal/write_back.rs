@@ -74,7 +74,8 @@ impl SegmentWriter {
             Err(source) if is_transient(&source) => Err(JournalError::Io { file: path, source }),
             Err(error) => {
                 tracing::error!(file = %path.display(), %error, "acknowledged entries cannot be written back, their log is damaged");
-                // Entries missing below the recorded end are fetched from other replicas.
+                // Raise the recorded end, so that the log is found damaged and the entries are fetched from other
+                // replicas.
                 if self.noted.of(log).is_none_or(|noted| noted < *end) {
                     self.noted.record(log, *end)?;
                 }

@@ -1,7 +1,7 @@
 //! The conformance suite for [`Disk`]: functions that panic on a violation.
 //!
-//! Each takes an empty disk and returns unexpected I/O errors to the caller. Behaviour that only a simulation can test
-//! (power cuts, failing syncs) is not covered.
+//! Each check takes an empty disk and returns unexpected I/O errors to the caller. Behaviour that only a simulation can
+//! test (power cuts, failing syncs) is not covered.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::Path;
@@ -187,7 +187,8 @@ pub fn growth_is_seen_through_a_map(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// Existing bytes stay, the rest up to the end of the range is zeros, a shorter range changes nothing.
+/// `reserve` keeps the existing bytes and fills the rest of the range with zeros. Reserving a range within the file
+/// changes nothing.
 pub fn reserved_space_reads_as_zeros(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
@@ -223,7 +224,7 @@ pub fn a_cut_is_a_cut(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// Files replace files, directories move with what they hold, and the moved name is free.
+/// A renamed file replaces the target, a renamed directory keeps its contents, and the old name no longer exists.
 pub fn a_rename_replaces(disk: &dyn Disk) -> io::Result<()> {
     let (from, to) = (Path::new("from"), Path::new("d/to"));
     refused(disk.rename(from, Path::new("to")), ErrorKind::NotFound);
@@ -241,7 +242,7 @@ pub fn a_rename_replaces(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// Ordered by name, with kind and length.
+/// `list` returns the entries ordered by name, each with its kind and length.
 pub fn a_directory_lists_its_entries(disk: &dyn Disk) -> io::Result<()> {
     refused(disk.list(Path::new("d")), ErrorKind::NotFound);
     disk.create_directory(Path::new("d/sub/deep"))?;
@@ -282,7 +283,7 @@ pub fn a_tree_goes_with_its_root(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// Replace, create, remove and read, also over the leftovers of an earlier attempt.
+/// The durable operations replace, create, remove and read files, even if an earlier attempt left a temporary file.
 pub fn durable_verbs_leave_what_they_say(disk: &dyn Disk) -> io::Result<()> {
     disk.create_directory(Path::new("d"))?;
     let path = Path::new("d/small");
@@ -316,7 +317,7 @@ pub fn a_full_disk_refuses_and_recovers(disk: &dyn Disk) -> io::Result<()> {
     refused(file.reserve(0..before + 4096), ErrorKind::StorageFull);
     assert_eq!(file.length(), 1000);
     assert_eq!(disk.open(path)?.length(), 1000);
-    // The refused reservation holds no space: this much fits.
+    // The failed reservation must not have kept any space, so half of the disk still fits.
     file.reserve(0..before / 2)?;
     assert!(disk.free_bytes()? <= before - before / 2);
     let filler = disk.create(Path::new("filler"))?;

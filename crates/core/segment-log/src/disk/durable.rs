@@ -1,6 +1,6 @@
 //! Crash-safe file operations. Each is durable on return; a power cut during one leaves the old or the new state.
 //!
-//! They use only the [`Disk`] trait, so they behave the same on the real and the simulated disk.
+//! The operations use only the [`Disk`] trait, so they behave the same on the real and the simulated disk.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
@@ -100,7 +100,8 @@ pub fn read_small_file(disk: &dyn Disk, path: &Path, limit: usize) -> io::Result
     Ok(Some(bytes))
 }
 
-/// A small file's bytes, or why they are lost; `None` if it does not exist. Fails where they may be read another time.
+/// Reads a small file; `None` if it does not exist. The inner error says why its content is permanently lost. The outer
+/// error is for failures that a later attempt may overcome: transient ones, and denied permission.
 pub(crate) fn read_or_lost(
     disk: &dyn Disk,
     path: &Path,

@@ -5,7 +5,7 @@ use std::path::{Component, Path};
 
 /// The components of a path below the root; none for the root itself.
 ///
-/// Errors: `InvalidInput` for an absolute path, for `..`, `.` in front, and for names that are not UTF-8.
+/// Fails with `InvalidInput` for an absolute path, for `..`, for a leading `.`, and for names that are not UTF-8.
 pub(super) fn components(path: &Path) -> io::Result<Vec<&str>> {
     let mut names = Vec::new();
     for component in path.components() {

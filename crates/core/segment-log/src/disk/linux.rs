@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::traits::CacheId;
 
-/// Writes some of the parts at `position`, in one call where the system has one. Returns how many bytes.
+/// Writes a prefix of the parts at `position` with one `pwritev`. Returns the number of bytes written.
 #[cfg(target_os = "linux")]
 pub(super) fn write_parts(file: &File, position: u64, parts: &[IoSlice<'_>]) -> io::Result<usize> {
     // rustix passes no more parts than the system takes in one call (1024); the caller loops.
@@ -38,7 +38,7 @@ pub(super) fn read_cached(file: &File, position: u64, buffer: &mut [u8]) -> io::
     }
 }
 
-/// Without such a call, always reports a miss.
+/// Always reports a cache miss, because other systems have no `RWF_NOWAIT`.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn read_cached(_file: &File, _position: u64, _buffer: &mut [u8]) -> io::Result<bool> {
     Ok(false)
@@ -59,7 +59,7 @@ pub(super) fn allocate(file: &File, position: u64, length: u64) -> io::Result<()
     }
 }
 
-/// Without such a call, writing the zeros detects a full disk, and the caller truncates them.
+/// Does nothing without `fallocate`. Writing the zeros then detects a full disk, and the caller truncates them.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn allocate(_file: &File, _position: u64, _length: u64) -> io::Result<()> {
     Ok(())
@@ -86,7 +86,7 @@ pub(super) fn populate(map: &memmap2::MmapRaw, position: usize, length: usize) -
     }
 }
 
-/// Without this advice, a later access may still raise SIGBUS.
+/// Does nothing without `MADV_POPULATE_READ`, so a later access may still raise SIGBUS.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn populate(
     _map: &memmap2::MmapRaw,
@@ -104,7 +104,7 @@ pub(super) fn copies_on_write(root: &Path) -> bool {
     rustix::fs::statfs(root).is_ok_and(|found| MAGIC_NUMBERS.contains(&(found.f_type as u32)))
 }
 
-/// Unknown elsewhere.
+/// Always false: copy-on-write filesystems are detected only on Linux.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn copies_on_write(_root: &Path) -> bool {
     false
@@ -145,8 +145,8 @@ pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
 
 /// An id that distinguishes a mounted filesystem from all others of this boot, including a remount of the same device.
 ///
-/// These filesystems have a sysfs directory from their first mount to their last unmount, regardless of mount
-/// namespaces, and sysfs never reuses inode numbers (`kernfs_new_node`).
+/// ext4, XFS and F2FS have a sysfs directory from their first mount to their last unmount, regardless of mount
+/// namespaces. Its inode number serves as the id, because sysfs never reuses one (`kernfs_new_node`).
 #[cfg(target_os = "linux")]
 fn filesystem_id(device_major: u32, device_minor: u32) -> Option<u64> {
     use std::os::unix::fs::MetadataExt;
@@ -160,7 +160,7 @@ fn filesystem_id(device_major: u32, device_minor: u32) -> Option<u64> {
     })
 }
 
-/// Without these ids, any unclean shutdown may have been a power cut.
+/// Always `None`: without a boot id and a mount id, any unclean shutdown may have been a power cut.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn cache_id(_root: &Path) -> io::Result<Option<CacheId>> {
     Ok(None)

@@ -2,9 +2,9 @@
 //!
 //! All of this crate's `unsafe` code is here. A mapping is sound as long as the bytes under a slice are neither
 //! truncated nor changed; the log slices only committed bytes, which guarantees both. The kernel reports an unreadable
-//! page (a bad sector, a truncated file) with SIGBUS. Ranges are read in before they are returned, which turns that
-//! into an error except in a small window. For that window, [`install_bus_error_handler`] names the file before the
-//! process exits.
+//! page (a bad sector, a truncated file) with SIGBUS. Ranges are read into the page cache before they are returned,
+//! which turns that into an I/O error, unless a page becomes unreadable between the read and the access. In that case
+//! [`install_bus_error_handler`] names the file before the process exits.
 #![allow(unsafe_code)]
 
 use std::ffi::c_int;
@@ -74,9 +74,10 @@ impl Mapping {
     }
 }
 
-/// A slice of a map, entered into the page table. `range` must lie within the map and within the file.
+/// Returns a slice of a mapping, after populating the page table for it. `range` must lie within the mapping and within
+/// the file.
 ///
-/// Errors: what reading the pages gives (EIO for a bad sector), `UnexpectedEof` outside the map.
+/// Fails if the pages cannot be read (`EIO` for a bad sector), and with `UnexpectedEof` outside the mapping.
 pub(super) fn slice(mapping: &Arc<Mapping>, range: Range<usize>) -> io::Result<Bytes> {
     if range.start < range.end && range.end <= mapping.length() {
         linux::populate(&mapping.map, range.start, range.end - range.start)?;
@@ -116,7 +117,8 @@ impl AsRef<[u8]> for MappedBytes {
     }
 }
 
-/// Has the device begin to write a range. Blocks only while its queue is full. The next sync reports any error.
+/// Starts the write-back of a range without waiting for it. Blocks only while the device's queue is full. The next sync
+/// reports any error.
 #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
 pub(super) fn start_write_back(file: &File, range: Range<u64>) {
     #[cfg(target_os = "linux")]
@@ -135,7 +137,7 @@ pub(super) fn start_write_back(file: &File, range: Range<u64>) {
 /// Returns free heap pages to the operating system; glibc otherwise keeps them forever. Blocks.
 pub fn unmap_free_heap() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    // SAFETY: it takes the allocator's own locks, and touches only memory that is free.
+    // SAFETY: `malloc_trim` takes the allocator's own locks, and touches only memory that is free.
     unsafe {
         libc::malloc_trim(0);
     }
@@ -147,7 +149,7 @@ pub fn install_bus_error_handler() -> io::Result<()> {
     // SAFETY: an all-zero sigaction is a valid value (no flags, empty mask, default action).
     let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
     action.sa_sigaction = on_bus_error as *const () as libc::sighandler_t;
-    // On the alternate stack, where std has set one up; a second fault inside ends the process at once.
+    // Run on the alternate signal stack, if std has set one up. A second fault in the handler ends the process at once.
     action.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK | libc::SA_RESETHAND;
     // SAFETY: `action` is initialised, and its handler has the signature that SA_SIGINFO asks for and calls
     // nothing but async-signal-safe functions.

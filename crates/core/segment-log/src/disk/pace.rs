@@ -1,18 +1,19 @@
-//! The size of each step of background work on a disk. A producer's sync may have to wait for one step.
+//! Chooses the step size of background disk work. A producer's sync may have to wait for one such step.
 
 use std::time::Duration;
 
-/// A step that takes several times this long is followed by one of as many times the least size.
+/// If a step takes N times this long, the next step is N times the minimum size, up to `FACTOR_MAX` times.
 const STEP_TIME: Duration = Duration::from_millis(3);
 const FACTOR_MAX: u128 = 8;
 
-/// A multiple of `least`. Steps stay small on a fast disk, and grow where each has a high fixed cost.
+/// The size of the next step, a multiple of `least`. Steps stay small on a fast disk, and grow on a disk where each
+/// step has a high fixed cost.
 pub(crate) fn next_step_bytes(least: u64, last_step: Duration) -> u64 {
     least * (last_step.as_micros() / STEP_TIME.as_micros()).clamp(1, FACTOR_MAX) as u64
 }
 
-/// A step of a deletion. Once three quarters of the disk are in use, deleting must keep up with writing, whatever that does
-/// to latency.
+/// The size of the next truncation of a deleted file. Once three quarters of the disk are in use, steps have their
+/// maximum size, because deleting must then keep up with writing even at the cost of latency.
 pub(super) fn next_cut_bytes(least: u64, last_step: Duration, used: u64, available: u64) -> u64 {
     let is_urgent = available <= used / 3;
     next_step_bytes(least, if is_urgent { Duration::MAX } else { last_step })

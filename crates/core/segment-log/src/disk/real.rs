@@ -220,9 +220,9 @@ impl Disk for RealDisk {
     }
 }
 
-/// Large files are truncated in steps at multiples of this, in bytes, because a filesystem syncs nothing during a
-/// truncation. It is a huge page, the largest unit of the page cache: the rest of a partly cut one would be zeroed, even in a
-/// socket that received it through `sendfile`.
+/// The unit, in bytes, in which large files are truncated step by step, because a filesystem syncs nothing during a
+/// truncation. The unit is a huge page, the largest unit of the page cache. If a truncation ended inside one, the rest
+/// of it would be zeroed, even in a socket that received it through `sendfile`.
 fn cut_unit_bytes() -> u64 {
     let page = rustix::param::page_size() as u64;
     page * (page / 8)

@@ -1,7 +1,7 @@
 //! An in-memory disk that tracks written and synced data separately and injects faults.
 //!
-//! All randomness comes from the seed, so runs are reproducible. It is harsher than a real disk: directory entries and
-//! 512-byte sectors survive a power cut independently and in any order.
+//! All randomness comes from the seed, so runs are reproducible. The simulation is harsher than a real disk: directory
+//! entries and 512-byte sectors survive a power cut independently and in any order.
 
 mod calls;
 mod content;
@@ -52,13 +52,13 @@ impl SimulatedDisk {
         }
     }
 
-    /// The disk as a process of this epoch sees it.
+    /// A handle for the code under test, valid until the next crash or kill.
     pub fn mount(&self) -> Arc<dyn Disk> {
         Arc::new(self.clone())
     }
 
-    /// A power cut, then a reboot. Each write since a file's last sync survives, is lost, or is torn at
-    /// sectors of 512 bytes; each change of names since its directory's last sync survives or not.
+    /// Simulates a power cut and a reboot. Each write since a file's last sync survives, is lost, or is torn at sectors
+    /// of 512 bytes. Each directory change since that directory's last sync survives or is lost.
     pub fn crash(&self) {
         let mut state = self.state.lock();
         let SimulatedDiskState { names, chance, .. } = &mut *state;
@@ -86,7 +86,7 @@ impl SimulatedDisk {
         self.state.lock().sync_delay = delay;
     }
 
-    /// Reads that touch this range of the file fail with `EIO`, whatever name it has later.
+    /// Makes reads that touch this range of the file fail with `EIO`, even after the file is renamed.
     pub fn fail_reads(&self, path: &Path, range: Range<u64>) -> io::Result<()> {
         let mut state = self.state.lock();
         let node = state.names.find(path)?;
@@ -128,7 +128,7 @@ impl SimulatedDisk {
         state.names.heal_reads();
     }
 
-    /// Damages the medium. `bit` counts from the lowest, 0 to 7. `UnexpectedEof` beyond the file's end.
+    /// Flips one stored bit. `bit` counts from the lowest, 0 to 7. `UnexpectedEof` beyond the file's end.
     pub fn flip_bit(&self, path: &Path, byte: u64, bit: u32) -> io::Result<()> {
         let mut state = self.state.lock();
         let node = state.names.find(path)?;
@@ -178,8 +178,8 @@ impl SimulatedDisk {
             .collect()
     }
 
-    /// A crash point: the `count`-th mutating operation from now on (1 is the next) fails with `EIO`, done
-    /// or not or in part, and so does every call after it, until `crash` or `kill`.
+    /// Sets a crash point: the `count`-th mutating operation from now on (1 is the next) fails with `EIO`, and may take
+    /// effect fully, partly or not at all. Every later call fails too, until `crash` or `kill`.
     pub fn write_fails_after(&self, count: u64) {
         self.state.lock().operations_left = Some(count);
     }

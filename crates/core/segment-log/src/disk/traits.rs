@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::FilePosition;
 
-/// One name in a directory.
+/// An entry in a directory listing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DirectoryEntry {
     /// The name alone, without its directory.
@@ -51,16 +51,16 @@ impl CacheId {
     }
 }
 
-/// One filesystem below one root directory. Every path is relative to the root and has neither `..`
-/// nor a leading `/` (`InvalidInput` otherwise); the empty path is the root itself.
+/// A filesystem below a root directory. Every path is relative to the root and has neither `..` nor a leading `/`
+/// (`InvalidInput` otherwise); the empty path is the root itself.
 ///
-/// A name made by `create`, `rename` or `remove_*` survives a power cut only once `sync_directory` of
-/// its parent has returned. A call blocks for as long as the device takes.
+/// A change made by `create`, `rename` or `remove_*` is certain to survive a power cut only once `sync_directory` of
+/// the parent directory has returned. A call blocks for as long as the device takes.
 pub trait Disk: Send + Sync + 'static {
-    /// Creates an empty file, read and write. `AlreadyExists` if the name is taken: a file is never reused.
+    /// Creates an empty file for reading and writing. `AlreadyExists` if the name is taken: a file is never reused.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Opens an existing file, read and write. `NotFound` if there is none.
+    /// Opens an existing file for reading and writing. `NotFound` if there is none.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
 
     /// Whether a file or directory has this name.
@@ -115,7 +115,8 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Errors: `StorageFull` where the disk is full, and whatever the device reports.
     fn write_at(&self, position: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()>;
 
-    /// Like [`DiskFile::write_at`], when a sync follows. The device may take the first bytes while later ones are copied.
+    /// Like [`DiskFile::write_at`], for a write that a sync will follow. The write-back of the first bytes may start
+    /// while later ones are still being copied.
     fn write_before_sync(&self, position: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()> {
         self.write_at(position, parts)
     }
@@ -158,10 +159,10 @@ pub trait DiskFile: Send + Sync + 'static {
     /// the effect on existing slices.
     fn set_length(&self, length: u64) -> io::Result<()>;
 
-    /// Makes `range` writable without growing the file or allocating: space is allocated first (a full disk
-    /// is `StorageFull` here, and the length is as before), then zeros are *written*, so that a later sync of
-    /// data in the range has no metadata to write. The file is `range.end` long afterwards if it was
-    /// shorter. Only the part of `range` beyond the length is touched: existing bytes are kept.
+    /// Preallocates `range`, so that writing to it neither grows the file nor allocates blocks. The space is allocated
+    /// first; on a full disk this fails with `StorageFull` and the length is unchanged. Then zeros are *written*, so
+    /// that a later sync of data in the range has no metadata to write. The file grows to `range.end` if it was
+    /// shorter. Existing bytes are kept: only the part of `range` beyond the old length is touched.
     fn reserve(&self, range: Range<u64>) -> io::Result<()>;
 
     /// Allocates blocks for the first `length` bytes without changing the file's length. Does nothing if unsupported.

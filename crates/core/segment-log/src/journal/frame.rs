@@ -14,7 +14,7 @@ pub(super) fn encode_records(records: &Values) -> Vec<u8> {
     bytes
 }
 
-/// `None` where the bytes end inside a record.
+/// Decodes a frame's records; `None` if the bytes end inside a record.
 pub(super) fn decode_records(mut bytes: &[u8]) -> Option<Values> {
     let mut records = Values::new();
     while !bytes.is_empty() {

@@ -1,5 +1,5 @@
-//! Finds the aborted ranges that overlap a read. A missed one would make aborted records look committed, so every doubt
-//! is an error.
+//! Finds the aborted ranges that overlap a read. A missed range would make aborted records look committed, so the
+//! lookup fails whenever it cannot be sure that it has found them all.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl Log {
         Some(by_first_offset(found))
     }
 
-    /// The active segment's ranges, and the sealed segments that may have more.
+    /// Returns the active segment's overlapping ranges, and the sealed segments that may hold more.
     fn locate_aborted(
         &self,
         offsets: &Range<Offset>,
@@ -69,17 +69,18 @@ impl Log {
     }
 }
 
-/// Some of Kafka's clients rely on this order.
+/// Sorts the ranges by first offset, because some Kafka clients rely on that order.
 fn by_first_offset(mut ranges: Vec<AbortedRange>) -> Vec<AbortedRange> {
     ranges.sort_unstable_by_key(|range| range.first_offset);
     ranges
 }
 
 impl LogInner {
-    /// A sealed segment's index, unless damage has cut it short.
+    /// Returns a sealed segment's index. Fails if damage ended the rebuilding of the index, which may then lack aborted
+    /// ranges.
     fn whole_index(&self, at: &LocatedSegment) -> Result<Arc<SparseIndex>, ReadLogError> {
         self.shared.used(&at.segment);
-        // The file of a segment that was just sealed may not exist yet.
+        // Try the index in memory first: the file of a segment that was just sealed may not exist yet.
         let index = match at.segment.index() {
             Some(index) => index,
             None => {

@@ -17,7 +17,8 @@ pub(super) const BACKGROUND_SYNC_BYTES: u64 = 32 << 20;
 /// Appends wait once this many bytes were written since the last sync began. This limits the loss
 /// in a power cut, and keeps the kernel from throttling the writing thread.
 const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
-/// The segments of a log that holds messages or is compacted are compared with the free space at each multiple of this size.
+/// In a log that holds queue messages or is compacted, the active segment's size is compared with the free space at
+/// each multiple of this size, so that the segment can be sealed early.
 const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,8 +30,8 @@ enum AppendMode {
 }
 
 impl Log {
-    /// Appends stamped entries from `first_index`, all or none. They are readable by index on return. An empty log that
-    /// was never purged accepts any first index.
+    /// Appends entries at `first_index`, all or none. The batches must already carry their offsets and terms, and are
+    /// readable by index on return. An empty log that was never purged accepts any first index.
     ///
     /// Callbacks run in append order. In `page-cache` mode `on_durable` runs before this returns, unless the entries
     /// start the log or a term, or the file must be opened; a sync thread handles those cases. On a full disk, both
@@ -57,7 +58,7 @@ impl Log {
         self.append_as(first_index, batches, on_durable, AppendMode::Synced)
     }
 
-    /// Like [`Log::append`], but for entries that a power cut may take without putting the log in doubt. `on_written` runs
+    /// Like [`Log::append`], but for entries whose loss in a power cut does not put the log in doubt. `on_written` runs
     /// as in `page-cache` mode.
     pub fn append_unsynced(
         &self,
@@ -115,7 +116,7 @@ impl Log {
             AppendMode::Plain => {
                 state.settings.durability == Durability::PageCache && state.may_ack_before_sync
             }
-            // Without a spare file, a new segment would block the caller.
+            // Leave a new segment to a sync thread: without a spare file, creating it would block the caller.
             AppendMode::Unsynced => state.staged.iter().all(|it| it.position > 0),
             AppendMode::Synced | AppendMode::SyncedInNewSegment => false,
         };
@@ -174,7 +175,7 @@ fn check(
     Ok(())
 }
 
-/// Ends the active segment unless it is empty. An entry must be staged under the same lock.
+/// Ends the active segment unless it is empty. The caller must stage an entry before it releases the state lock.
 fn seal_active(state: &mut LogMemoryState) {
     if let Some(active) = state.active.take_if(|active| active.facts.bytes > 0) {
         state.sealed.push_back(active.seal());
@@ -244,7 +245,8 @@ impl LogInner {
         if is_checked && is_compacted {
             self.keep_for_cleaner(state, after);
         }
-        // Messages and last values are copied out of a segment before it is deleted, which must still fit when the disk is full.
+        // Queue messages and compacted records are copied out of a segment before it is deleted. The copy must still
+        // fit on a full disk, so such segments stay small.
         let is_large = is_checked
             && after > budget.step_bytes_max()
             && (is_compacted || budget.holds_messages(&self.path));

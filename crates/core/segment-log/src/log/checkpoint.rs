@@ -20,9 +20,9 @@ const MAGIC: [u8; 4] = *b"SLc1";
 pub(crate) const SNAPSHOT_FILE: &str = "snapshot";
 const SUFFIX: &str = ".checkpoint";
 pub(crate) const STATE_FILE_BYTES_MAX: usize = 1 << 30;
-/// A file up to this size is written whatever the filesystem reports as free.
+/// A file up to this size is written regardless of the free space that the filesystem reports.
 const ALWAYS_TRIED_BYTES: u64 = 64 << 10;
-/// The frame and the index.
+/// The bytes before the state: the frame header and the log index.
 const HEAD_BYTES: usize = small_file::FRAME_BYTES + 8;
 
 /// The largest checkpoint or snapshot that can be read back.
@@ -75,8 +75,8 @@ impl Log {
 
     /// Replaces the snapshot durably. Blocks.
     pub fn write_snapshot(&self, bytes: &[u8]) -> Result<(), CheckpointError> {
-        // Keeps the log from being released concurrently; its directory might then have a new owner. Not
-        // `flushing`: appends would wait for a large snapshot.
+        // Keeps the log from being released concurrently; its directory might then have a new owner. The `flushing`
+        // lock would do that too, but appends would then wait for a large snapshot.
         let _cut = self.inner.cutting.lock();
         self.inner.state.lock().check()?;
         write_state_file(
@@ -111,7 +111,8 @@ pub(crate) fn write_state_file(
     let head = head_of_state(at, bytes);
     let parts = [IoSlice::new(&head), IoSlice::new(bytes)];
     let disk = &*shared.disk;
-    // A hopeless attempt would use up the ballast, and fill the disk for the writes that free space.
+    // Fail early if the file cannot fit. Trying would use up the ballast and fill the disk, leaving nothing for the
+    // writes that free space.
     let bytes = (head.len() + bytes.len()) as u64;
     let lacks = |free: u64| free.saturating_add(shared.ballast.available()) < bytes;
     if bytes > ALWAYS_TRIED_BYTES && disk.free_bytes().is_ok_and(lacks) {
@@ -140,18 +141,18 @@ pub(crate) fn read_state_file(
     }
 }
 
-/// The file of a checkpoint or the snapshot.
+/// Encodes a whole checkpoint or snapshot file.
 pub(crate) fn encode_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
     [&head_of_state(at, state)[..], state].concat()
 }
 
-/// What precedes the state in such a file.
+/// Encodes the bytes that precede the state in a checkpoint or snapshot file.
 fn head_of_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
     let index = at.get().to_be_bytes();
     [&small_file::head_of(MAGIC, &[&index, state])[..], &index].concat()
 }
 
-/// The state in such a file, or what is wrong with it.
+/// Extracts the state from a checkpoint or snapshot file, or says what is wrong with the file.
 pub(crate) fn decode_state(at: LogIndex, stored: Vec<u8>) -> Result<Bytes, String> {
     let stored = Bytes::from(stored);
     let payload = small_file::decode(MAGIC, &stored).map_err(|error| error.to_string())?;

@@ -1,8 +1,8 @@
 //! Closes the last segment's file when [too many](crate::writable_files) are open, and opens it again for the next
 //! write.
 //!
-//! Only a file that is synced to its end is closed: the kernel may report a failed write-back to no handle that is
-//! opened later.
+//! A file is closed only once it is synced to its end, because the kernel may not report a failed write-back to a
+//! handle that is opened later.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ impl LogInner {
         }
     }
 
-    /// Syncs and closes the file. Returns false where it could not be synced to its end: the log stays counted. Blocks.
+    /// Syncs and closes the file. Returns false if it could not be synced to its end; the log then still counts as
+    /// having an open file. Blocks.
     pub(crate) fn close_file(self: &Arc<Self>) -> bool {
         let _round = self.flushing.lock();
         self.state.lock().is_closing = true;

@@ -1,4 +1,5 @@
-//! One flush: write staged batches, `fdatasync`, run callbacks in log order. Also handles failures.
+//! The flush of a single log: writes the staged batches, calls `fdatasync`, and runs the callbacks in log order. This
+//! module also handles write and sync failures.
 //!
 //! Group flushes of logs with small writes are in [`super::group_flush`].
 
@@ -18,7 +19,7 @@ use crate::recorded_ends::EndPosition;
 /// The end that a flush made durable.
 pub(super) struct FlushedEnd {
     pub(super) end: EndPosition,
-    /// Whether it is durable in the segment files, without the append journal.
+    /// Whether the entries are durable in the segment files, without relying on the append journal.
     pub(super) in_files: bool,
 }
 
@@ -60,7 +61,7 @@ impl LogInner {
         }
     }
 
-    /// Makes everything durable.
+    /// Makes everything appended so far durable, in the segment files or the append journal.
     pub(crate) fn sync(self: &Arc<Self>) -> Result<(), SyncFailed> {
         self.sync_as(false)
     }
@@ -70,7 +71,8 @@ impl LogInner {
         self.sync_as(true)
     }
 
-    /// Whether no entry relies on the append journal. A frame may hold entries that are written and not yet acknowledged.
+    /// Whether all written entries are synced in the segment files, so that none relies on the append journal. Compares
+    /// with the written end, because a journal frame may hold entries that are not acknowledged yet.
     pub(crate) fn is_in_files(&self) -> bool {
         let state = self.state.lock();
         state.synced == state.written
@@ -81,7 +83,7 @@ impl LogInner {
         self.flush_locked(without_journal)
     }
 
-    /// The caller holds the `flushing` lock.
+    /// Writes and syncs the staged entries, and runs their callbacks. The caller holds the `flushing` lock.
     pub(super) fn flush_locked(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
         self.record_ack_before_sync();
         let reached = self.write_and_sync(without_journal);
@@ -156,8 +158,8 @@ impl LogInner {
         Ok((FlushedEnd { end, in_files }, outcome))
     }
 
-    /// Runs the callbacks of appends that are now durable. The caller holds the `flushing` lock, and records the
-    /// returned end before it releases that.
+    /// Runs the callbacks of appends that are now durable. The caller holds the `flushing` lock, and must record the
+    /// returned end before it releases the lock.
     #[must_use]
     pub(super) fn complete(&self, FlushedEnd { end, in_files }: FlushedEnd) -> Option<EndPosition> {
         let done: Vec<FlushWaiter> = {
@@ -199,7 +201,7 @@ impl LogInner {
             let state = self.state.lock();
             state.settings.durability == Durability::PageCache && !state.may_ack_before_sync
         };
-        // A log in doubt already has such a record.
+        // A log in doubt already has such a record, and writing it again would clear the doubt.
         if !is_to_be || self.shared.runs.doubt_of(&self.path).is_some() {
             return;
         }
@@ -228,7 +230,7 @@ impl LogInner {
         self.record_end(synced);
     }
 
-    /// Records the durable end; the journal is synced later.
+    /// Records the durable end. The journal of recorded ends is synced later.
     pub(super) fn record_end(&self, end: EndPosition) {
         if self.shared.recorded_ends.of(&self.path) == Some(end) {
             return;
@@ -284,7 +286,8 @@ impl LogInner {
         let _round = self.flushing.lock();
         let mut writer = self.writer.lock();
         self.drop_spare(&mut writer);
-        // No retry will find that space is back, and readers may keep this log for long.
+        // Clear any out-of-space state: no retried write will clear it, and readers may keep this log alive for a long
+        // time.
         self.shared.budget.record_write(&self.path, &Ok(()));
         let gone = std::io::Error::new(std::io::ErrorKind::NotFound, reason);
         self.stop(&self.failure(&self.path, gone), || {

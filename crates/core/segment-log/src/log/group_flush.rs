@@ -68,7 +68,7 @@ fn commit(shared: &DirectoryContext, written: Vec<PendingGroupWrite<'_>>) -> Vec
     };
     drop(writes);
     shared.meters.sync_seconds.record(began.elapsed());
-    // All acknowledgements first: none waits for the recording of an end.
+    // Acknowledge all writes first, so that no acknowledgement waits while an end is recorded.
     let ends: Vec<_> = written.iter().map(PendingGroupWrite::complete).collect();
     for (round, end) in written.into_iter().zip(ends) {
         round.finish(end);

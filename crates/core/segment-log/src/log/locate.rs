@@ -37,7 +37,7 @@ impl SeekTarget {
 pub(super) struct LocatedSegment {
     pub(super) facts: SegmentSummary,
     pub(super) segment: Arc<SegmentFile>,
-    /// The sparse index entry, if the segment is active.
+    /// `Some` if the segment is active. It then holds the sparse index entry to start from, if there is one.
     active_entry: Option<Option<IndexEntry>>,
     pub(super) terms: Arc<TermTable>,
     pub(super) interval: u64,
@@ -79,7 +79,7 @@ impl LocatedSegment {
         ReadLogError::Damaged { file, byte, reason }
     }
 
-    /// For a scan that ended before the segment's batches did.
+    /// The error for a scan that stopped before the end of the segment's batches.
     pub(super) fn damage_that_ended(&self, walked: ScanOutcome) -> ReadLogError {
         let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
         self.damage(walked.at.position, reason)
@@ -103,8 +103,8 @@ impl LocatedSegment {
 }
 
 impl LogMemoryState {
-    /// The last segment that begins at or before `wanted`; for a timestamp, the first that may hold it
-    /// and ends above `above`.
+    /// Finds the last segment that begins at or before `wanted`. For a timestamp, finds the first segment that may hold
+    /// it and ends above the offset `above`.
     pub(super) fn locate(&self, wanted: SeekTarget, above: Offset) -> Option<LocatedSegment> {
         let before = |facts: &SegmentSummary| match wanted {
             SeekTarget::Index(index) => facts.name.base_index <= index,

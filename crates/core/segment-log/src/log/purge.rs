@@ -43,7 +43,8 @@ impl LogInner {
             let state = self.state.lock();
             state.check()?;
             let index = start.purged.index;
-            // A log that did not begin at index zero learns the id of the preceding entry.
+            // A log that began above index zero has no start file yet. This purge tells it the id of the preceding
+            // entry.
             let says_start = state.start.is_none() && state.first.index == index.next();
             let is_done = state.first.index > index && !says_start;
             (is_done, index < state.written.index)
@@ -141,14 +142,15 @@ impl LogInner {
         let gone: Vec<_> = gone.collect();
         let is_gone = |closed: &mut _| gone.iter().any(|gone| Arc::ptr_eq(gone, closed));
         state.closed.take_if(is_gone);
-        // The first segment still holds entries below the start, which scans pass over.
+        // Keep the terms from the first segment's base on: scans still pass over its entries below the log start.
         let kept = state
             .facts()
             .next()
             .map_or(first.index, |facts| facts.name.base_index);
         Arc::make_mut(&mut state.terms).trim(kept);
         state.debug_check();
-        // A file that survives a power cut must be complete, unless a later segment's name marks it as purged.
+        // Purged segments need no sealing if a later segment's name marks them as purged. Otherwise they must still be
+        // sealed, because a file that survives a power cut must be complete.
         if state.facts().next().is_some() {
             writer.unsealed.forget(gone.iter());
         }

@@ -15,7 +15,8 @@ use crate::error::{ReadFromError, ReadLogError};
 use crate::file_part::FilePart;
 use crate::segment::scan::{ScanCursor, checked, mismatch};
 
-/// Each slice costs system calls, so one covers the headers between an index entry and the wanted batch.
+/// Bytes sliced beyond the requested size. Each slice costs system calls, so a single slice should also cover the
+/// batches between the sparse index entry and the wanted batch.
 const SCAN_AHEAD_BYTES: u64 = 8 << 10;
 
 impl Log {
@@ -70,7 +71,7 @@ impl Log {
                     _ => Ok(fetched),
                 };
             }
-            // No progress because of a concurrent purge: read again.
+            // Stop if the read made no progress, unless a concurrent purge was the cause; then read again.
             if fetched.next_offset == before && !self.inner.is_cut(&at) {
                 return Ok(fetched);
             }
@@ -155,7 +156,7 @@ impl LogInner {
         while cursor.position < opened.limit {
             let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
             let budget = max_bytes.saturating_sub(gathered);
-            // Any number of internal entries may follow the last batch that can be returned.
+            // Stop before the next header: any number of internal entries may follow the last batch to be returned.
             if cursor.offset >= up_to || (gathered > 0 && budget == 0) {
                 break;
             }
@@ -188,7 +189,7 @@ pub(super) struct FetchRun {
 }
 
 impl FetchRun {
-    /// `run` with the batch from `cursor` up to `next`.
+    /// Extends `run`, or starts one, with the batch from `cursor` up to `next`.
     pub(super) fn extended(run: Option<Self>, cursor: ScanCursor, next: ScanCursor) -> Self {
         Self {
             range: run.map_or(cursor.position, |run| run.range.start)..next.position,
@@ -219,7 +220,7 @@ impl FetchRun {
     }
 }
 
-/// A slice of the map that moves along a segment.
+/// A slice of the file's mapping that slides along a segment as it is read.
 struct MappedWindow<'a> {
     at: &'a LocatedSegment,
     opened: &'a SegmentReadRange,

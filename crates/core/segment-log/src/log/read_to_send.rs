@@ -10,15 +10,16 @@ use super::read_by_offset::FetchRun;
 use super::{FetchedBatches, Log, LogInner};
 use crate::segment::scan::{ScanCursor, mismatch};
 
-/// Each header costs a system call here, so smaller batches are cheaper to read through the mapping.
+/// The smallest batch for a zero-copy send. Each header costs a system call here, so smaller batches are cheaper to
+/// read through the mapping.
 const BATCH_BYTES_MIN: usize = 16 << 10;
 
 impl Log {
     /// Like [`Log::read_from`], but reads only headers and does not block. Returns `None` unless the batches are large,
     /// in the page cache, and verified since they were loaded.
     ///
-    /// The slices in `batches` give the lengths of the runs, which must be sent from `files`. They are not read in:
-    /// touching them may block on the disk or raise SIGBUS.
+    /// The slices in `batches` give the lengths of the runs, which must be sent from `files`. The slices are not paged
+    /// in: touching their bytes may block on the disk or raise SIGBUS.
     pub fn read_to_send(
         &self,
         from: Offset,
@@ -61,7 +62,7 @@ impl LogInner {
         (up_to, max_bytes): (Offset, usize),
         fetched: &mut FetchedBatches,
     ) -> Option<bool> {
-        // In a damaged segment, only a read of every byte can report the damage.
+        // Leave a damaged segment to `read_from`, which reads every byte and can report the damage.
         if !at.is_open() || at.segment.damaged.load(Ordering::Relaxed) {
             return None;
         }
@@ -71,7 +72,8 @@ impl LogInner {
         if fetched.bytes == 0
             && opened.limit.saturating_sub(cursor.position) < BATCH_BYTES_MIN as u64
         {
-            // A consumer at the end would pay for the headers since the last index entry.
+            // No large batch is left. Return early, or a consumer at the log end would pay a system call for each
+            // header since the last index entry.
             return None;
         }
         let mut run: Option<FetchRun> = None;
@@ -81,7 +83,7 @@ impl LogInner {
             let total = header.total_bytes();
             let next = cursor.after(&header);
             let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
-            // Any number of internal entries may follow the last batch below `up_to`.
+            // Stop at `up_to` itself: any number of internal entries may follow the last batch below it.
             is_full = header.end_offset() > up_to || cursor.offset >= up_to;
             if is_full {
                 break;

@@ -2,8 +2,8 @@
 //! untouched.
 //!
 //! Full segments are sealed in log order while appends continue in later ones, and no end above a segment is recorded
-//! before it is sealed. So the log may end in any segment above the recorded end. Segments after the first torn one
-//! were never acknowledged, or only without a sync, and are deleted.
+//! before it is sealed. So the log may end in any segment above the recorded end. Segments after the first torn one are
+//! deleted: their entries were either never acknowledged, or acknowledged without a sync.
 
 use std::collections::VecDeque;
 use std::io;
@@ -59,7 +59,7 @@ fn may_ack_before_sync(
     let runs = &shared.runs;
     let is_in_doubt = !is_new && runs.doubt_of(path).is_some();
     match durability {
-        // Recovery has synced everything.
+        // Recovery has synced everything, so a power cut can no longer put the log in doubt.
         Durability::Fsync if !is_in_doubt => {
             runs.forget(path);
             false
@@ -90,7 +90,7 @@ struct ScannedSegment {
     file: Arc<dyn DiskFile>,
     /// Why the scan stopped, unless at zeros or the end of the file.
     bad: Option<String>,
-    /// The time of its first entry.
+    /// The largest timestamp of the segment's first entry.
     first_time: Option<Timestamp>,
     /// The position of the recorded end in the file.
     noted_position: Option<u64>,
@@ -285,7 +285,8 @@ impl<'a> Recovery<'a> {
         Ok(false)
     }
 
-    /// Checks the segment `name` that precedes `next`, using its index if valid, otherwise a full scan.
+    /// Checks the segment `name`, which precedes `next`. Trusts its stored index if that is valid, and otherwise scans
+    /// the whole segment.
     fn before(
         &self,
         next: SegmentName,
@@ -305,7 +306,8 @@ impl<'a> Recovery<'a> {
                     .noted
                     .is_some_and(|noted| noted.index > facts.end_index)
                 {
-                    // It was sealed.
+                    // The recorded end is above this segment, so the segment was sealed and must be valid to its last
+                    // byte.
                     if facts.bytes != length {
                         let reason = scanned.bad.unwrap_or_else(|| "zeros".to_owned());
                         let (byte, end) = (facts.bytes, facts.end_index);
@@ -314,20 +316,22 @@ impl<'a> Recovery<'a> {
                 } else if facts.end() != next.base() {
                     return Ok(RecoveredSegment::Torn(Box::new(scanned)));
                 } else {
-                    // After a failed sync, the page cache shows a truncation that the disk lacks.
+                    // Truncate even if the length matches: after a failed sync, the page cache shows a truncation that
+                    // the disk lacks.
                     let cut = scanned.file.set_length(facts.bytes);
                     cut.map_err(|error| self.io(error))?;
-                    // A process that was killed may have left it unsynced.
+                    // A killed process may have left the segment unsynced.
                     self.truncate_and_sync(&*scanned.file, facts.bytes, scanned.noted_position)
                         .map_err(|error| self.io(error))?;
                 }
                 (facts, scanned.index)
             }
         };
-        // A scan or a repair cannot tell when the records arrived. Retention then keeps them as if that was now.
+        // A scan or a repair cannot tell when the records arrived, so retention treats them as appended now.
         if facts.last_append.is_none() {
             facts.last_append = Some(self.shared.clock.now());
-            // Or every start would scan it again. If entries are missing, a repair needs the old index.
+            // Store the index, or every start would scan the segment again. But keep the old index if entries are
+            // missing, because a repair needs it.
             let bytes = index.encode(&facts);
             let has_room = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
             if facts.end() == next.base() && has_room() {
@@ -395,7 +399,7 @@ impl<'a> Recovery<'a> {
         let disk = &*self.shared.disk;
         for name in names.iter().rev() {
             remove_segment_files(disk, self.path, *name).map_err(|error| self.io(error))?;
-            // One by one: a crash must not leave a later segment without the ones before.
+            // Sync after each removal: a crash must not leave a later segment without the ones before.
             disk.sync_directory(self.path)
                 .map_err(|error| self.io(error))?;
         }
@@ -483,7 +487,7 @@ impl<'a> Recovery<'a> {
         };
         let terms_dirty = self.terms.truncate(end.index);
         match begins {
-            // The first segment still holds entries below the start, which scans pass over.
+            // Keep the terms from the first segment's base on: scans still pass over its entries below the log start.
             Some(begins) => self.terms.trim(begins.index),
             // After a reset, the file may still list terms later than those appended next.
             None => self.terms = TermTable::default(),

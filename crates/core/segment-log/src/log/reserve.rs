@@ -1,4 +1,4 @@
-//! A log's part in the directory's space budget.
+//! A log's methods for reserving disk space in the data directory's budget.
 
 use model::{SpaceDebt, SpacePriority};
 
@@ -24,8 +24,8 @@ impl Log {
         (shared.budget).reserve_between(ranks, &*shared.disk, &self.inner.path, bytes)
     }
 
-    /// Like [`Log::reserve_as`], for entries that a leader has admitted. They may go halfway to the next priority's
-    /// limit, so that of equal disks the leader's is the first to refuse.
+    /// Like [`Log::reserve_as`], for entries that a leader has already admitted. Such entries may use the space halfway
+    /// to the next higher priority's limit, so that among equally full disks the leader's is the first to refuse.
     pub fn reserve_replicated(
         &self,
         priority: SpacePriority,
@@ -36,8 +36,9 @@ impl Log {
         (shared.budget).reserve_between(ranks, &*shared.disk, &self.inner.path, bytes)
     }
 
-    /// Keeps this debt, and the space to copy one segment, from lower priorities. From the first debt on, the log's
-    /// segments are small compared with the free space.
+    /// Sets the log's debt: the bytes that it must still write until its queue messages are consumed. Lower priorities
+    /// must leave that much free, plus the space to copy one segment. From the first debt on, the log's segments stay
+    /// small compared with the free space.
     pub fn set_debt(&self, debt: SpaceDebt) {
         let state = self.inner.state.lock();
         let sealed = (state.first.index, state.sealed.len());
@@ -47,12 +48,12 @@ impl Log {
         budget.set_debt(&self.inner.path, debt, sealed, active, largest);
     }
 
-    /// Whether the log has had a debt since it was opened.
+    /// Whether the log holds queue messages: it has had a debt since it was opened.
     pub fn holds_messages(&self) -> bool {
         self.inner.shared.budget.holds_messages(&self.inner.path)
     }
 
-    /// Keeps the space for a checkpoint and a snapshot of this size from lower priorities.
+    /// Makes lower priorities leave enough free space for a checkpoint and a snapshot of this size.
     pub fn set_state_bytes(&self, bytes: usize) {
         (self.inner.shared.budget).set_state_bytes(&self.inner.path, bytes as u64);
     }
@@ -63,13 +64,13 @@ impl Log {
         (self.inner.shared.budget).grow_segments_with_state(&self.inner.path);
     }
 
-    /// Whether space is kept back for its checkpoints.
+    /// Whether the log's checkpoints are large enough that space is kept free for them.
     pub fn has_large_state(&self) -> bool {
         self.inner.shared.budget.has_large_state(&self.inner.path)
     }
 
-    /// Frees a part of the ballast, for a small write outside the log that has found the disk full. Returns whether
-    /// there was any.
+    /// Frees a part of the ballast, the reserve file for a full disk, after a small write outside the log has run out
+    /// of space. Returns whether any space was freed.
     pub fn release_ballast(&self) -> bool {
         self.inner.shared.ballast.release_step()
     }

@@ -15,7 +15,7 @@ use crate::segment::{SegmentFile, SegmentSummary};
 #[derive(Default)]
 pub(super) struct Unsealed {
     segments: Vec<(Arc<SegmentFile>, Arc<dyn DiskFile>)>,
-    /// A new segment's directory entry is not durable yet.
+    /// Whether a new segment's directory entry is not durable yet.
     names: bool,
 }
 
@@ -70,7 +70,7 @@ impl LogInner {
 
     fn seal(&self, segment: &Arc<SegmentFile>, file: &dyn DiskFile) -> Result<(), SyncFailed> {
         let length = segment.written();
-        // Even if the length matches: blocks may be allocated past the end.
+        // Truncate even if the length matches, because blocks may be allocated past the end.
         let cut = file.set_length(length);
         cut.and_then(|()| file.sync())
             .map_err(|error| self.failure(&segment.path, error))?;

@@ -1,4 +1,4 @@
-//! A log together with its settled files.
+//! A log's methods that span its segments and its settled files, which hold the compacted records.
 
 use std::io;
 use std::sync::Arc;
@@ -12,31 +12,32 @@ use crate::space::CleanedFile;
 use crate::{JournalMark, SettledFiles};
 
 impl Log {
-    /// `None` unless it has been compacted.
+    /// The log's settled files; `None` unless the log has been compacted.
     pub fn settled(&self) -> Option<&Arc<SettledFiles>> {
         self.inner.settled.get()
     }
 
-    /// Like [`Log::settled`], for a writer.
+    /// Like [`Log::settled`], but creates an empty set if there is none, so that a writer can add the first file.
     pub fn settled_or_empty(&self) -> &Arc<SettledFiles> {
         self.inner.settled_or_empty()
     }
 
-    /// The first offset that is read from segments, unless the log start is higher.
+    /// The end of the settled offsets. Reads from here on use the segments, unless the log start is higher.
     pub fn settled_end(&self) -> Offset {
         self.settled().map_or(Offset::ZERO, |it| it.offsets().end)
     }
 
-    /// The segments that are not wholly settled. The first counts only the rest of its offsets, and their share of its bytes.
+    /// The segments that are not wholly settled. If the first one is partly settled, it is clipped to its remaining
+    /// offsets and a proportional share of its bytes.
     pub fn unsettled_segments(&self) -> Vec<SegmentInfo> {
         let segments = self.segments();
         clipped(segments, self.settled_end())
     }
 
-    /// Where each offset is read from, ascending: the settled files, as sealed segments without log indexes, and then
-    /// [`Log::unsettled_segments`].
+    /// The files that serve the log's offsets, ascending: the settled files, described as sealed segments without log
+    /// indexes, and then [`Log::unsettled_segments`].
     pub fn extents(&self) -> Vec<SegmentInfo> {
-        // First: a segment is purged after it is settled.
+        // List the segments first. A segment is purged only after it is settled, so this order misses no offset.
         let segments = self.segments();
         let files = self.settled().map(|it| it.entries()).unwrap_or_default();
         let end = files.last().map_or(Offset::ZERO, |last| last.end.offset);
@@ -55,19 +56,20 @@ impl Log {
         files.chain(clipped(segments, end)).collect()
     }
 
-    /// The bytes of its segments' batches and of its settled files.
+    /// The total size of the log's segment batches and settled files, in bytes.
     pub fn stored_bytes(&self) -> u64 {
         let files = self.settled().into_iter().flat_map(|it| it.entries());
         let segments = self.segments().into_iter().map(|it| it.bytes);
         files.map(|it| it.bytes).chain(segments).sum()
     }
 
-    /// Whether the segments that begin below `offset` are durably deleted, and so are the files of the append journal that
-    /// existed at `mark`. Has the journal free those, and deletes what an interrupted repair has left. Blocks.
+    /// Whether the segments that begin below `offset` and the append journal files that existed at `mark` are all
+    /// durably deleted. Also makes the journal free those files, and deletes what an interrupted repair has left of
+    /// those segments. Blocks.
     pub fn has_deleted_below(&self, offset: Offset, mark: JournalMark) -> io::Result<bool> {
         let LogInner { shared, path, .. } = &*self.inner;
         let mut is_deleted = shared.appends.free_before(mark)?;
-        // Without threads, the owner frees files when it syncs the recorded ends.
+        // Without sync threads, this prompts the owner to call `record_ends`, which frees the files.
         shared.queue.ends_moved();
         let _cut = self.inner.cutting.lock();
         self.inner.state.lock().check().map_err(io::Error::other)?;
@@ -87,7 +89,7 @@ impl Log {
         Ok(is_deleted)
     }
 
-    /// Names the files that the append journal has now. They may hold copies of this log's synced entries. Blocks.
+    /// Identifies the append journal's current files, which may hold copies of this log's synced entries. Blocks.
     pub fn journal_mark(&self) -> JournalMark {
         self.inner.shared.appends.mark()
     }
@@ -99,7 +101,8 @@ impl LogInner {
             .get_or_init(|| SettledFiles::empty(&self.shared, &self.path))
     }
 
-    /// Keeps the space to settle the largest segment, or one of `bytes`, if the log is compacted.
+    /// If the log is compacted, keeps enough space free to settle its largest segment, or a segment of `bytes` if that
+    /// is larger.
     pub(super) fn keep_for_cleaner(&self, state: &LogMemoryState, bytes: u64) {
         let largest = match state.settings.is_compacted {
             true => state.facts().map(|facts| facts.bytes).fold(bytes, u64::max),

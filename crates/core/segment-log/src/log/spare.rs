@@ -24,7 +24,8 @@ impl LogInner {
             let state = self.state.lock();
             let bytes = state.settings.segment_bytes;
             let active = state.active.as_ref().map_or(0, |active| active.facts.bytes);
-            // Only `page-cache` appends write inline. A log that has never filled a segment may never do so.
+            // Only `page-cache` appends write on the caller's thread, so only they need a spare. A log that has never
+            // filled a segment gets none, because it may never fill one.
             let is_busy = state.settings.durability == Durability::PageCache
                 && !state.sealed.is_empty()
                 && active >= bytes / 2;

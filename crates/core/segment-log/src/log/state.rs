@@ -16,7 +16,8 @@ use crate::start_file::StoredLogStart;
 use crate::tail_cache::TailCache;
 use crate::term_table::TermTable;
 
-/// Larger flushes sync their own file, because writing the bytes twice would cost more than a sync.
+/// The largest flush that goes through the append journal. Larger flushes sync their own file, because writing the
+/// bytes twice would cost more than a sync.
 pub(super) const JOURNALED_BYTES_MAX: usize = 64 << 10;
 
 /// An entry that has a position but is not written yet.
@@ -44,18 +45,18 @@ pub(super) struct LogMemoryState {
     pub(super) active: Option<ActiveSegment>,
     /// The last written segment, while its file is [closed](super::close_file). Changed under the `writer` lock.
     pub(super) closed: Option<Arc<SegmentFile>>,
-    /// The file is being synced for closing. Appends go through a sync thread meanwhile, or a busy log would never
-    /// catch up.
+    /// Whether the file is being synced for closing. Appends go through a sync thread meanwhile; otherwise the sync
+    /// would never catch up with a busy log.
     pub(super) is_closing: bool,
     pub(super) end: EndPosition,
     pub(super) last: Option<LogId>,
     pub(super) written: EndPosition,
     /// Entries below this survive a power cut or are purged.
     pub(super) durable: EndPosition,
-    /// The end of the synced files.
+    /// Entries below this are synced in the segment files.
     pub(super) synced: EndPosition,
-    /// Entries below this are synced in the segment files or in the append journal. Only this may be recorded, because
-    /// a purge raises `durable` without a sync.
+    /// Entries below this are synced in the segment files or in the append journal. This, and not `durable`, becomes
+    /// the recorded end, because a purge raises `durable` without a sync.
     pub(super) journaled: EndPosition,
     pub(super) terms: Arc<TermTable>,
     /// Whether the term table must be written before the next batch.
@@ -67,9 +68,10 @@ pub(super) struct LogMemoryState {
     pub(super) queued: bool,
     /// Counts truncations and purges. A read that fails concurrently with one does not indicate damage.
     pub(super) cuts: u64,
-    /// Whether it is durably recorded that the log may acknowledge before syncing. Until then it syncs first.
+    /// Whether it is durably recorded that the log may acknowledge before syncing. Until then, every append is synced
+    /// before it is acknowledged.
     pub(super) may_ack_before_sync: bool,
-    /// Written and not yet synced, in bytes.
+    /// The bytes written since the last sync began.
     pub(super) unsynced_bytes: u64,
     pub(super) failed: Option<SyncFailed>,
     pub(super) on_failure: Option<OnFailure>,
@@ -97,7 +99,7 @@ impl LogMemoryState {
         }
     }
 
-    /// All segments' facts, ascending.
+    /// The summaries of all segments, ascending.
     pub(super) fn facts(&self) -> impl DoubleEndedIterator<Item = &SegmentSummary> {
         let sealed = self.sealed.iter().map(|segment| &segment.facts);
         sealed.chain(self.active.as_ref().map(|active| &active.facts))
@@ -123,7 +125,7 @@ impl LogMemoryState {
             .collect()
     }
 
-    /// The failure, if the log has stopped.
+    /// Returns the failure that stopped the log, if any.
     pub(super) fn check(&self) -> Result<(), SyncFailed> {
         self.failed.clone().map_or(Ok(()), Err)
     }

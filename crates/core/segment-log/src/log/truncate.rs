@@ -187,7 +187,7 @@ impl LogInner {
             synced.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))
         };
         if self.state.lock().facts().next().is_none() {
-            // No later segment name will mark them as purged.
+            // No segment remains whose name would mark earlier ones as purged, so delete the purged ones now.
             let finished = self.shared.deletions.finish(&self.path);
             finished.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))?;
             sync_names()?;
@@ -195,14 +195,14 @@ impl LogInner {
         for segment in leftovers.removed.iter().rev() {
             self.remove_segment(segment)?;
             segment.close();
-            // One by one: a crash must not leave a later segment without the ones before.
+            // Sync after each removal: a crash must not leave a later segment without the ones before.
             sync_names()?;
         }
         if let Some((segment, _, _)) = &leftovers.kept {
             remove_if_there(disk, &segment.index_path())
                 .map_err(|error| self.failure(&segment.index_path(), error))?;
         }
-        // Before zeroing: a later segment must not outlive the end of an earlier one.
+        // Sync the removals before zeroing: a crash must not leave a later segment after a shortened one.
         sync_names()?;
         if let Some((segment, file, position)) = &leftovers.kept {
             let zeroed = zero(&**file, *position).and_then(|()| file.sync());
@@ -247,7 +247,7 @@ impl LogMemoryState {
             removed.insert(0, sealed.file);
         }
         let kept = self.shorten(cut);
-        // The segment before the truncation point must still be sealed if its successor was never created.
+        // Keep `current` unless it is removed: a full segment whose successor was never created must still be sealed.
         writer.current.take_if(|current| {
             let mut removed = removed.iter();
             removed.any(|removed| Arc::ptr_eq(removed, &current.segment))

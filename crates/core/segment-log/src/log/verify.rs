@@ -19,7 +19,7 @@ pub struct SegmentDamage {
     pub byte: u64,
     /// A description of the damage.
     pub reason: String,
-    /// The entries that cannot be read, at worst.
+    /// The entries that may be unreadable: all those of the segment.
     pub missing: Range<LogIndex>,
 }
 

@@ -19,9 +19,10 @@ use crate::space::is_full;
 use crate::tail_cache::TailLimits;
 use crate::term_table::{TERM_FILE, TermTable};
 
-/// The first zero-fill step, in bytes: the disk usage of an almost empty log.
+/// The first zero-fill step, in bytes, which is also the disk usage of an almost empty log.
 const RESERVE_STEP_MIN: u64 = 64 << 10;
-/// Larger flushes are limited by bandwidth, and zero-filling would double their writes.
+/// The largest flush that zero-fills ahead. Larger flushes are limited by bandwidth, and zero-filling would double
+/// their writes.
 const RESERVE_FLUSH_BYTES_MAX: u64 = 256 << 10;
 /// The largest write that may use all of the ballast on a full disk, in bytes. Raft's own entries have no reservation
 /// and are small.
@@ -37,7 +38,7 @@ pub(super) struct LogWriter {
     pub(super) unsealed: Unsealed,
     /// Whether the spare file exists.
     pub(super) has_spare: bool,
-    /// The log is listed in [`WritableFiles`](crate::writable_files::WritableFiles).
+    /// Whether the log is listed in [`WritableFiles`](crate::writable_files::WritableFiles).
     pub(super) is_counted: bool,
 }
 
@@ -70,7 +71,8 @@ impl WritableSegment {
 }
 
 impl LogInner {
-    /// Writes and returns all staged entries. Zero-filling ahead pays only if the caller then `syncs_file`.
+    /// Writes and returns all staged entries. `syncs_file` says whether the caller will sync the segment file next;
+    /// only then does zero-filling ahead pay off.
     ///
     /// A final failure is latched before `writer` is released, so that the next caller does not assume the entries were
     /// written. After a transient failure, unwritten entries stay staged.
@@ -166,7 +168,8 @@ impl LogInner {
         let written = if end - first.position <= BALLAST_WRITE_BYTES_MAX {
             self.shared.with_ballast(write)
         } else {
-            // Until it is written, no entry that frees space can follow it.
+            // A large write may use part of the ballast too: until it succeeds, no entry that frees space can follow
+            // it.
             let ballast = &self.shared.ballast;
             match write() {
                 Err(error) if is_full(&error) && ballast.release_for(end - first.position) => {
@@ -177,7 +180,7 @@ impl LogInner {
         };
         self.shared.budget.record_write(&self.path, &written);
         written.map_err(|error| {
-            // A partial write would take space from smaller ones, and no reader has seen it.
+            // Remove a partial write. No reader has seen it, and it would take space that smaller writes could use.
             let _ = current.file.set_length(length);
             SyncFailed::of_write(&first.segment.path, error)
         })?;

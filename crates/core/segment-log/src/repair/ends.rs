@@ -74,15 +74,16 @@ impl LogRepair {
         self.rebuild_without_copies()
     }
 
-    /// Whether a segment that the copies do not connect to is a leftover of an interrupted truncation: it lies entirely
-    /// above the recorded end.
+    /// Whether the segment at list position `at` begins at `begins` and lies entirely above the recorded end. If the
+    /// copies do not connect to such a segment, it is a leftover of an interrupted truncation.
     pub(super) fn is_leftover(&self, at: usize, begins: LogIndex) -> bool {
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
         let piece = self.segments.get(at);
         piece.is_some_and(|piece| piece.name.base_index == begins && begins >= noted)
     }
 
-    /// Drops all segments after the given one, whose end is then unknown.
+    /// Deletes all segments after list position `behind`. The required end of the last remaining segment is then
+    /// unknown.
     pub(super) fn drop_leftovers(&mut self, behind: usize) -> Result<(), RepairError> {
         while self.segments.len() > behind + 1
             && let Some(last) = self.segments.pop()
@@ -116,7 +117,8 @@ impl LogRepair {
             offset: offset_after,
         };
         let disk = self.shared.disk.clone();
-        // Even if the log seems to end earlier: the table also has the terms of entries that cannot be identified.
+        // Look up the term even if the log seems to end earlier: the table also covers entries that cannot be
+        // identified.
         let here = self.terms.term_at(upto.index);
         // Entries after a conflicting entry are not committed either.
         let is_other = self.lost_terms.is_none() && here.is_some_and(|here| here != upto.term);
@@ -127,7 +129,7 @@ impl LogRepair {
             self.noted = None;
         }
         if is_other {
-            // Delete them first: after a crash they would be mistaken for the entries after the new start.
+            // Delete the segments first: after a crash, their entries would be mistaken for those after the new start.
             for name in self.names()?.into_iter().rev() {
                 self.remove_files(name)?;
             }

@@ -16,7 +16,7 @@ pub enum RepairError {
     /// The log is open or already under repair.
     #[error("{} is open: a log must be closed for repair", path.display())]
     Open { path: PathBuf },
-    /// Its files contradict each other.
+    /// The log's files contradict each other.
     #[error("{}: {reason}; keep the directory and replace this replica", file.display())]
     Contradiction {
         /// The file, relative to the data directory.
@@ -64,14 +64,14 @@ pub enum FillError {
         expected: Offset,
         found: Offset,
     },
-    /// The copies do not end where the undamaged rest begins.
+    /// The copies do not end where the undamaged entries resume.
     #[error("the copies end at offset {found}, entry {index} begins at {expected}")]
     DoesNotMeet {
-        /// The first entry of the rest.
+        /// The first undamaged entry after the missing range.
         index: LogIndex,
-        /// Its offset.
+        /// The base offset of that entry.
         expected: Offset,
-        /// Where the copies end.
+        /// The end offset of the copies.
         found: Offset,
     },
     /// The repair itself failed.

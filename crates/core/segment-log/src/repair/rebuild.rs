@@ -1,5 +1,5 @@
-//! Rebuilds a segment from the old file's valid runs and copied entries. The new file replaces the old one once it is
-//! complete and synced.
+//! Rebuilds a segment from the old file's runs of valid batches and from other replicas' copies of the missing entries.
+//! The new file replaces the old one once it is complete and synced.
 
 mod new_file;
 
@@ -23,10 +23,10 @@ use crate::term_table::TermTable;
 
 /// Suffix of a segment file being rebuilt. Leftovers can be deleted.
 const SUFFIX: &str = ".repair";
-/// How much of an old run is copied at once, in bytes.
+/// The most bytes of an old run that are copied at once.
 const COPY_BYTES: usize = 1 << 20;
 
-/// The progress of a fill.
+/// The result of [`LogRepair::fill`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filled {
     /// The number of copied entries accepted. The rest lie after the missing range.
@@ -76,7 +76,7 @@ macro_rules! around {
 /// The outcome for one copied entry.
 enum CopyOutcome {
     Copied,
-    /// The undamaged rest begins with it.
+    /// The copy is not needed, because the undamaged entries resume with this entry.
     Met,
     /// The file was full and became a separate segment.
     Rolled(Box<SurveyedSegment>),
@@ -142,7 +142,8 @@ impl LogRepair {
         Ok(false)
     }
 
-    /// Returns `None` if the segment is complete or does not continue at `index`.
+    /// Offers one copy to the segment at list position `at`. Returns `None` if the segment is complete or does not
+    /// continue at `index`.
     fn fill_one(
         &mut self,
         at: usize,
@@ -181,7 +182,7 @@ impl LogRepair {
         taken
     }
 
-    /// Rebuilds and installs the files that lack no entries, because their damaged part is garbage or purged.
+    /// Rebuilds and installs the damaged files that lack no entries, because their damaged part is garbage or purged.
     pub(super) fn rebuild_without_copies(&mut self) -> Result<(), RepairError> {
         let nothing_missing: Vec<usize> = (0..)
             .zip(&self.segments)
@@ -236,7 +237,7 @@ impl DamagedSegment {
 }
 
 impl RebuildContext<'_> {
-    /// Takes one copied entry.
+    /// Checks one copied entry and appends it to the new file, unless the old file's next run already holds it.
     fn take(&self, piece: &mut SurveyedSegment, batch: &Batch) -> Result<CopyOutcome, FillError> {
         let (name, is_there) = (piece.name, piece.is_there);
         let SegmentCondition::Damaged(damaged) = &mut piece.state else {
@@ -358,7 +359,7 @@ impl RebuildContext<'_> {
             let at = build.at();
             if run.index == Some(at.index) && run.offset == at.offset {
                 self.copy(name, run, build)?;
-                // The run has become damaged since the survey.
+                // A run falls short if it has become damaged since the survey.
                 let fell_short = run.end_index().is_some_and(|end| build.at().index < end);
                 damaged.is_unclear |= fell_short;
             } else if !run.starts_before(at) {
@@ -383,7 +384,7 @@ impl RebuildContext<'_> {
 }
 
 impl DamagedSegment {
-    /// Checks that an entry does not overlap the undamaged rest.
+    /// Checks that a copied entry does not overlap the next undamaged run or the next segment.
     fn check_end(&self, at: EndPosition, header: &BatchHeader) -> Result<(), FillError> {
         let run = self.runs.get(self.next_run);
         let run = run.and_then(|run| Some((run.index?, run.offset)));

@@ -17,7 +17,7 @@ const CHUNK_BYTES: u64 = 64 << 10;
 /// Searches after one damaged range.
 pub(super) struct Resync<'a> {
     pub(super) search: &'a RunSearch<'a>,
-    /// End offset of the records before the damage.
+    /// End offset of the records before the damage. No later batch can begin below it.
     pub(super) offset_min: Offset,
 }
 
@@ -114,8 +114,8 @@ impl Resync<'_> {
 }
 
 impl RunStop {
-    /// The index of a batch located exactly where the bad batch's header says that one ends. The caller found nothing
-    /// valid in between, so that header is correct.
+    /// The index of the batch at `position`, if it begins exactly where the bad batch's header says that the bad batch
+    /// ends. The caller found nothing valid in between, so that header is correct.
     fn linked(&self, position: u64, header: &BatchHeader) -> Option<LogIndex> {
         let (bad, index) = self.header.as_ref()?;
         let adjoins = self.position + bad.total_bytes() as u64 == position

@@ -20,7 +20,7 @@ use crate::term_table::TermTable;
 /// The known position of a batch within a run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RunMark {
-    /// The number of batches before it in the run.
+    /// The number of batches before this one in the run.
     pub(super) nth: u64,
     pub(super) position: u64,
     pub(super) offset: Offset,
@@ -29,7 +29,7 @@ pub(super) struct RunMark {
 /// Contiguous valid batches of a file.
 #[derive(Clone, Debug)]
 pub(super) struct ValidRun {
-    /// Its first entry; `None` while only the offset is known.
+    /// The index of the run's first entry; `None` while only its offset is known.
     pub(super) index: Option<LogIndex>,
     pub(super) offset: Offset,
     pub(super) end_offset: Offset,
@@ -53,7 +53,7 @@ impl ValidRun {
         }
     }
 
-    /// The mark from which to scan for an entry.
+    /// The closest known position at or before the entry `index`, from which a scan finds that entry.
     pub(super) fn cursor_before(&self, index: LogIndex) -> Option<ScanCursor> {
         let first = self.index?;
         let nth = index.get().checked_sub(first.get())?;
@@ -102,7 +102,7 @@ pub(super) struct RunStop {
 }
 
 impl RunSearch<'_> {
-    /// Reads the whole file.
+    /// Reads the whole file and returns its runs.
     pub(super) fn run(&self) -> io::Result<FoundRuns> {
         let mut found = FoundRuns::default();
         let mut window = ScanBuffer::default();
@@ -240,7 +240,7 @@ impl RunSearch<'_> {
         Ok(checked(window.get(self.file, position, total, length)?))
     }
 
-    /// The header at `position`, if it is one and its batch fits into the file.
+    /// The header at `position`, if it parses and its batch fits into the file.
     pub(super) fn header(
         &self,
         window: &mut ScanBuffer,

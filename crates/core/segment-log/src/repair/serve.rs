@@ -66,7 +66,7 @@ impl LogRepair {
                     && header.term() == self.terms.term_at(next.index)
             });
             let Some(batch) = sound else {
-                // The index was valid but the data is not.
+                // The segment appeared intact, but its data is not.
                 self.rescan(at)?;
                 break;
             };

@@ -23,7 +23,7 @@ use crate::term_table::{TERM_FILE, TermTable};
 
 pub(super) struct SurveyedSegment {
     pub(super) name: SegmentName,
-    /// Whether there is a file of this name.
+    /// Whether the segment's file exists.
     pub(super) is_there: bool,
     pub(super) state: SegmentCondition,
 }
@@ -38,14 +38,14 @@ pub(super) enum SegmentCondition {
 pub(super) struct DamagedSegment {
     pub(super) runs: Vec<ValidRun>,
     pub(super) damage: (u64, String),
-    /// Its required end; `None` for the last segment, which must reach the recorded end.
+    /// The end that the segment must reach; `None` for the last segment, which must reach the recorded end.
     pub(super) end: Option<EndPosition>,
-    /// Where its new file begins.
+    /// Where the rebuilt file begins.
     pub(super) base: EndPosition,
     pub(super) build: Option<Box<RebuiltFile>>,
     /// The first run that is not in the new file yet.
     pub(super) next_run: usize,
-    /// Part of it is unreadable, or holds entries that cannot be identified.
+    /// Whether part of the file is unreadable, or holds entries that cannot be identified.
     pub(super) is_unclear: bool,
 }
 
@@ -69,7 +69,7 @@ impl SurveyedSegment {
         }
     }
 
-    /// Its missing ranges, ascending.
+    /// The segment's missing ranges, ascending.
     pub(super) fn missing(&self, of: &LogRepair) -> Vec<MissingRange> {
         let SegmentCondition::Damaged(damaged) = &self.state else {
             return Vec::new();
@@ -107,7 +107,7 @@ impl SurveyedSegment {
 }
 
 impl DamagedSegment {
-    /// Its minimum end index.
+    /// The end index that the segment must at least reach.
     pub(super) fn end_index_min(&self, of: &LogRepair) -> LogIndex {
         self.end.map_or(of.durable_index(), |end| end.index)
     }
@@ -117,7 +117,7 @@ impl DamagedSegment {
         self.is_unclear && self.end.is_none()
     }
 
-    /// The current end of its new file.
+    /// The current end of the rebuilt file.
     pub(super) fn at(&self) -> EndPosition {
         self.build.as_deref().map_or(self.base, RebuiltFile::at)
     }
@@ -191,14 +191,15 @@ impl LogRepair {
         self.rebuild_without_copies()
     }
 
-    /// Where the first segment must begin: at the start, or where the first term does.
+    /// Where the log must begin: at its stored start, or else where its first term does. `None` if the segment `first`
+    /// already begins at or before that point, or if the point is unknown.
     fn begins(&self, first: Option<&SegmentName>) -> Option<EndPosition> {
         let of_term = self.terms.starts().first().map(|start| EndPosition {
             index: start.index,
             offset: start.offset,
         });
         let begins = self.first().or(of_term);
-        // It may begin below the start.
+        // The first segment may begin below the log start.
         begins.filter(|begins| first.is_none_or(|name| name.base_index > begins.index))
     }
 
@@ -222,7 +223,7 @@ impl LogRepair {
         }
     }
 
-    /// The segments that are there and not purged.
+    /// The names of the segment files that exist and are not purged, ascending.
     pub(super) fn names(&self) -> Result<Vec<SegmentName>, RepairError> {
         let listed = self.shared.disk.list(&self.path);
         let listed = listed.map_err(io_error(&self.path))?;
@@ -411,7 +412,7 @@ fn run_facts(name: SegmentName, run: &ValidRun) -> SegmentSummary {
     }
 }
 
-/// A small file's value, or why it is lost.
+/// Converts the read of a small file into its value or the reason why it is lost. Fails on a transient error.
 fn stored<T, E: ToString>(
     read: io::Result<Option<Result<T, E>>>,
 ) -> io::Result<(Option<T>, Option<String>)> {

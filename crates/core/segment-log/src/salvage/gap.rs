@@ -1,8 +1,9 @@
-//! The entries that take the place of lost ones.
+//! Builds the entries that replace lost ones.
 //!
-//! Lost offsets become a batch without records, as Kafka's compaction leaves them, which consumers skip. Lost indexes
-//! become blank entries, so that later segments and checkpoints keep theirs. The first is the caller's membership
-//! entry, in case that was lost. Markers that the caller adds take the first offsets.
+//! Lost offsets become a batch without records, which consumers skip, like those that Kafka's compaction leaves. Lost
+//! indexes become blank entries, so that later segments and checkpoints keep their indexes. The first of these is the
+//! caller's membership entry instead, in case the original was lost. Transaction markers that the caller adds take the
+//! first offsets of a gap.
 
 use std::ops::Range;
 
@@ -17,11 +18,11 @@ use crate::term_table::TermTable;
 /// Consecutive entries that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostEntries {
-    /// The first of them.
+    /// The index of the first lost entry.
     pub first: LogIndex,
-    /// How many they are. An estimate if their file has several gaps.
+    /// The number of lost entries. This is an estimate if their file has several gaps.
     pub count: u64,
-    /// The offsets of their records.
+    /// The offsets of the lost records.
     pub offsets: Range<Offset>,
 }
 
@@ -29,11 +30,11 @@ pub struct LostEntries {
 #[derive(Clone, Debug)]
 pub(super) struct LogGap {
     pub(super) lost: LostEntries,
-    /// The number of replacements. At the end of a log it is below that of the lost entries.
+    /// The number of replacement entries. At the end of a log it may be less than the number of lost entries.
     pub(super) fillers: u64,
-    /// The size of the damage in the file.
+    /// The size of the damage in the file, in bytes; `u64::MAX` if it extends to the end of the segment.
     pub(super) bytes: u64,
-    /// The terms of the entries before and after it.
+    /// The terms of the entries before and after the gap.
     pub(super) terms: (Term, Term),
     markers: Vec<Batch>,
 }
@@ -54,7 +55,7 @@ impl LogGap {
         }
     }
 
-    /// How many batches its offsets need.
+    /// The number of batches, markers included, that are needed to cover the gap's offsets.
     pub(super) fn batches(&self) -> u64 {
         self.batches_with(self.markers.len() as u64)
     }
@@ -64,12 +65,14 @@ impl LogGap {
         markers + (end.since(start.plus(markers))).div_ceil(OFFSETS_PER_BATCH_MAX.into())
     }
 
-    /// Whether it has more indexes than it needs. A group's first entry names its members.
+    /// Whether the gap has more indexes than it needs. A gap at index zero needs an extra one for the group's
+    /// membership entry.
     fn has_spare_index(&self) -> bool {
         self.fillers > self.batches().max(1) + u64::from(self.lost.first == LogIndex::ZERO)
     }
 
-    /// Its replacements. They have the terms of the `old` table where those fit.
+    /// The gap's replacement entries. Each takes its term from the `old` table, clamped to the terms of the gap's
+    /// neighbours.
     pub(super) fn fill<'a>(
         &'a self,
         members: &'a Batch,
@@ -88,7 +91,7 @@ impl LogGap {
                 _ => control::encode(ControlKind::Blank, &[], Timestamp::from_millis(0)),
             };
             let index = self.lost.first.plus(nth);
-            // Only a group's first entry precedes all elections.
+            // Only a group's first entry precedes all elections and has term 0.
             let least = Term::new(index.get().min(1)).unwrap_or(Term::ZERO);
             let term = old.term_at(index).unwrap_or(least);
             batch.stamp(start, term.max(before).min(after));
@@ -98,8 +101,9 @@ impl LogGap {
     }
 }
 
-/// Adds a marker to the last of a segment's gaps that begins among these offsets and has a place, and returns its offset.
-/// How the gaps share their indexes is an estimate, so one may take an index from another. Those below `first` are purged.
+/// Adds a transaction marker to the segment's last gap that begins within `among` and has a free offset and index, and
+/// returns the marker's offset. The division of indexes among gaps is an estimate, so one gap may take a spare index
+/// from another. Gaps below `first` are purged and are not used.
 pub(super) fn add_marker(
     segment: &mut SalvagedSegment,
     first: LogIndex,

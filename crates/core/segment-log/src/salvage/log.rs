@@ -1,4 +1,4 @@
-//! One log as a repair leaves it.
+//! The planned content of one log after an offline repair.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -29,13 +29,13 @@ use crate::term_table::{TERM_FILE, TermStart, TermTable};
 pub struct LogSalvage {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) path: PathBuf,
-    /// The names in its directory.
+    /// The names of the files in the log's directory.
     pub(super) files: Vec<String>,
     patches: PatchesByFile,
     members: Batch,
     pub(super) recorded: Option<EndPosition>,
     pub(super) start: Option<StoredLogStart>,
-    /// The stored table, if it is intact, and that of the salvaged entries.
+    /// The stored term table, if it is intact. `terms` is the table of the salvaged entries.
     pub(super) old_terms: TermTable,
     terms: TermTable,
     pub(super) segments: Vec<SalvagedSegment>,
@@ -51,16 +51,16 @@ pub(super) struct SalvagedSegment {
     pub(super) name: SegmentName,
     pub(super) pieces: Vec<SegmentPiece>,
     pub(super) is_changed: bool,
-    /// Whether zeros or a torn tail follow its batches, which only the last segment may have.
+    /// Whether zeros or a torn tail follow the segment's batches, which is allowed only in the last segment.
     pub(super) has_rest: bool,
 }
 
-/// What [`LogSalvage::visit`] reports.
+/// An item that [`LogSalvage::visit`] reports.
 #[derive(Debug)]
 pub enum SalvagedEntry<'a> {
     /// Entries are lost here. Their replacements follow.
     Loss(&'a LostEntries),
-    /// A stored, corrected or replacing entry.
+    /// An entry that is intact, was corrected, or replaces a lost one.
     Batch(LogIndex, &'a Batch),
 }
 
@@ -108,7 +108,8 @@ impl LogSalvage {
         &self.path
     }
 
-    /// Its damaged and missing files. Indexes and checkpoints are not among them, because a start does without.
+    /// The log's damaged and missing files. Indexes and checkpoints are not listed, because a broker can start without
+    /// them.
     pub fn faults(&self) -> &[FileFault] {
         &self.faults
     }
@@ -181,7 +182,7 @@ impl LogSalvage {
         Ok(())
     }
 
-    /// Replaces the snapshot, for this reason.
+    /// Replaces the snapshot, and records `reason` as a fault of the old one.
     pub fn replace_snapshot(&mut self, state: &[u8], reason: String) {
         let file = self.path.join(SNAPSHOT_FILE);
         self.faults.push(FileFault::new(file, reason));
@@ -189,8 +190,8 @@ impl LogSalvage {
         self.states.insert(SNAPSHOT_FILE.to_owned(), framed);
     }
 
-    /// Puts each transaction marker into a gap that begins among its offsets, the last one that has a place. Returns the
-    /// offset that each has got, if any.
+    /// Puts each transaction marker into the last gap that begins within the marker's offset range and has a free
+    /// offset and index. Returns the offset that each marker received, if any.
     pub fn replace_markers(&mut self, markers: &[(Batch, Range<Offset>)]) -> Vec<Option<Offset>> {
         let first = self.first().index;
         let added = markers.iter().map(|(marker, among)| {
@@ -337,7 +338,7 @@ impl LogSalvage {
         Ok(())
     }
 
-    /// Passes the bytes of the segment at this position of the list to `write`.
+    /// Passes the new content of `segments[at]` to `write`.
     pub(super) fn write_segment(
         &self,
         at: usize,

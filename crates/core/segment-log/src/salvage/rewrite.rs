@@ -1,8 +1,8 @@
 //! Replaces files of a data directory, all or none.
 //!
 //! Each new file is first written and synced beside the old one, as `<name>.repaired`. Then the file
-//! [`UNFINISHED_FILE`] commits the change, and the renames follow. While it exists no broker starts, and the next repair
-//! repeats the remaining renames.
+//! [`UNFINISHED_FILE`] commits the change, and the renames follow. While that file exists no broker starts, and the
+//! next repair repeats the remaining renames.
 //!
 //! ```text
 //! u64 the number of the directory in `damaged`, u64 the bytes of the report, the report
@@ -32,14 +32,14 @@ const FILE_BYTES_MAX: usize = 1 << 30;
 const SET_ASIDE_DIRECTORY: &str = "damaged";
 const REPORT_FILE: &str = "report.json";
 const STAGED_SUFFIX: &str = ".repaired";
-/// How much is written at once, in bytes.
+/// The most bytes that are buffered before a write.
 const WRITE_BYTES: usize = 1 << 20;
 
 /// The planned changes of a data directory.
 pub struct DirectoryRewrite {
     disk: Arc<dyn Disk>,
     patches: PatchesByFile,
-    /// The files to set aside, with their successors.
+    /// The files to set aside, each with the content that replaces it, if any.
     files: BTreeMap<PathBuf, Option<NewContent>>,
 }
 
@@ -48,12 +48,12 @@ enum NewContent {
     Segment(Arc<LogSalvage>, usize),
 }
 
-/// A complete change.
+/// The result of a completed rewrite.
 #[derive(Debug)]
 pub struct FinishedRewrite {
-    /// Holds the old files and the report; relative to the data directory.
+    /// The directory that holds the old files and the report, relative to the data directory.
     pub set_aside: PathBuf,
-    /// What was passed to [`DirectoryRewrite::commit`].
+    /// The report that was passed to [`DirectoryRewrite::commit`].
     pub report: Vec<u8>,
 }
 
@@ -61,7 +61,7 @@ pub struct FinishedRewrite {
 struct RewriteManifest {
     number: u64,
     report: Vec<u8>,
-    /// Each file, and whether it has a successor.
+    /// Each file, and whether a new file replaces it.
     files: Vec<(PathBuf, bool)>,
 }
 
@@ -86,7 +86,7 @@ impl DirectoryRewrite {
     }
 
     pub(super) fn set_aside(&mut self, file: PathBuf) {
-        // An interrupted attempt may have left such a file, and this one reuses the name.
+        // Skip the staged files that an interrupted attempt has left, because this attempt reuses their names.
         if !file.to_string_lossy().ends_with(STAGED_SUFFIX) {
             self.files.entry(file).or_insert(None);
         }
@@ -95,12 +95,13 @@ impl DirectoryRewrite {
     /// Makes the changes, and stores `report` with the old files. Blocks.
     ///
     /// # Errors
-    /// Either nothing has changed for a broker, or [`DirectoryRewrite::finish_interrupted`] does the rest.
+    /// After an error, either nothing that a broker reads has changed, or [`DirectoryRewrite::finish_interrupted`]
+    /// completes the rewrite.
     pub fn commit(self, report: Vec<u8>) -> Result<FinishedRewrite, SalvageError> {
         let disk = &*self.disk;
         let number = next_number(disk).map_err(SalvageError::at(Path::new(SET_ASIDE_DIRECTORY)))?;
         if let Err(error) = self.stage() {
-            // A full disk gets its space back. Report the first error.
+            // Remove the staged files, so that a full disk gets its space back. Report the first error.
             for file in self.files.keys() {
                 let _ = disk.remove_file(&staged(file));
             }
@@ -125,12 +126,12 @@ impl DirectoryRewrite {
         Ok(RewriteManifest::read(disk)?.map(|manifest| manifest.report))
     }
 
-    /// Completes such a change. Blocks.
+    /// Completes a rewrite that was committed and interrupted, if there is one. Blocks.
     pub fn finish_interrupted(disk: &dyn Disk) -> Result<Option<FinishedRewrite>, SalvageError> {
         let Some(manifest) = RewriteManifest::read(disk)? else {
             return Ok(None);
         };
-        // A killed process may not have synced its name.
+        // A killed process may not have synced the directory entry of the manifest.
         let root = Path::new("");
         disk.sync_directory(root).map_err(SalvageError::at(root))?;
         manifest.finish(disk).map(Some)

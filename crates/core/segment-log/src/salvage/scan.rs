@@ -17,7 +17,7 @@ use crate::term_table::TermTable;
 /// The positions of the magic byte and of the checksum in a batch header.
 const MAGIC_AT: usize = 16;
 const CHECKSUM_AT: usize = CRC_COVERS_FROM - 4;
-/// The fields up to the last offset delta decide whether a header parses.
+/// The length of the header fields that decide whether a header parses: all up to the last offset delta.
 const PARSED_BYTES: usize = CRC_COVERS_FROM + 6;
 /// The largest internal entry in which a flipped bit is corrected. The chance of a wrong correction grows with it.
 const CORRECTED_BYTES_MAX: usize = 16 << 10;
@@ -40,20 +40,20 @@ pub(super) enum SegmentPiece {
 /// A scan's input and progress.
 pub(super) struct SalvageScan<'a> {
     source: SegmentSource,
-    /// `None` if the table is lost.
+    /// The stored term table; `None` if it is lost.
     terms: Option<&'a TermTable>,
     /// No run after damage starts above this offset.
     offset_max: Option<Offset>,
     pub(super) position: u64,
     pub(super) offset: Offset,
     pub(super) term: Term,
-    /// The next index, until the first gap.
+    /// The index of the next entry; `None` after the first gap.
     pub(super) index: Option<LogIndex>,
     pub(super) pieces: Vec<SegmentPiece>,
 }
 
 impl<'a> SalvageScan<'a> {
-    /// `term` is that of the entry before the segment.
+    /// Starts a scan of a segment. `term` is the term of the entry before the segment.
     pub(super) fn new(
         source: SegmentSource,
         (name, term): (SegmentName, Term),
@@ -72,18 +72,18 @@ impl<'a> SalvageScan<'a> {
         }
     }
 
-    /// The bytes after the last batch that was taken.
+    /// The number of bytes after the last accepted batch.
     pub(super) fn rest(&self) -> u64 {
         self.source.length - self.position
     }
 
-    /// Whether anything but reserved zeros follows the last batch that was taken.
+    /// Whether anything but preallocated zeros follows the last accepted batch.
     pub(super) fn is_at_garbage(&mut self) -> io::Result<bool> {
         let next = self.source.get(self.position, HEADER_BYTES as u64)?;
         Ok(next.iter().any(|byte| *byte != 0))
     }
 
-    /// Takes the batches that continue the log.
+    /// Accepts the valid batches that continue the log.
     pub(super) fn take_valid(&mut self) -> io::Result<()> {
         while let Some(header) = self
             .valid_at(self.position)?
@@ -112,8 +112,9 @@ impl<'a> SalvageScan<'a> {
         Ok(())
     }
 
-    /// Takes the next batch if one flipped bit made it invalid: in the fields that its checksum then confirms, or
-    /// anywhere in a small internal entry. Records are never changed, because nothing could confirm the correction.
+    /// Accepts the next batch if correcting one flipped bit makes it valid. The bit may be in the header fields before
+    /// the checksum, which then confirms the correction, or anywhere in a small internal entry. Records are never
+    /// changed, because nothing could confirm such a correction.
     pub(super) fn take_corrected(&mut self) -> io::Result<bool> {
         let head = self.source.get(self.position, HEADER_BYTES as u64)?;
         let mut found = self.with_corrected_body()?;
@@ -165,7 +166,7 @@ impl<'a> SalvageScan<'a> {
         Ok(batch.filter(|batch| batch.header().is_internal() && self.continues(batch.header())))
     }
 
-    /// Skips damage up to the next valid batch, as a gap. False if none follows.
+    /// Skips to the next valid batch, and records the damage as a gap. Returns false if no valid batch follows.
     pub(super) fn skip_damage(&mut self) -> io::Result<bool> {
         let Some((position, header)) = self.next_valid()? else {
             return Ok(false);
@@ -177,7 +178,7 @@ impl<'a> SalvageScan<'a> {
     }
 
     fn next_valid(&mut self) -> io::Result<Option<(u64, BatchHeader)>> {
-        // A record's value may look like a batch, so the bad batch's own length has precedence.
+        // A record's value may look like a batch, so first try the position that the bad batch's own length gives.
         let bad = self.header_at(self.position)?;
         if let Some(bad) = bad.filter(|bad| bad.base_offset() == self.offset) {
             let after = self.position + bad.total_bytes() as u64;
@@ -202,7 +203,8 @@ impl<'a> SalvageScan<'a> {
         Ok(None)
     }
 
-    /// Whether the next offset, zeros or the end of the file follow a batch, unlike one inside a record.
+    /// Whether a batch is followed by the next offset, zeros or the end of the file. Record bytes that only look like a
+    /// batch normally are not.
     fn has_successor(&mut self, position: u64, header: &BatchHeader) -> io::Result<bool> {
         let next = self
             .source

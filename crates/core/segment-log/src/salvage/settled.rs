@@ -1,4 +1,5 @@
-//! Salvages settled files: rewrites a damaged one without its lost batches, and rebuilds a lost manifest from the footers.
+//! Salvages settled files: rewrites a damaged one without its lost batches, and rebuilds a lost manifest from the
+//! footers.
 
 use std::io::ErrorKind;
 use std::ops::Range;
@@ -15,13 +16,13 @@ use crate::settled::manifest::{MANIFEST_FILE, SettledManifest, file_id, file_nam
 use crate::{SettledEnd, SettledEntry};
 
 impl LogSalvage {
-    /// Whether its directory has settled files or their manifest.
+    /// Whether the log's directory has settled files or their manifest.
     pub fn has_settled(&self) -> bool {
         self.files.iter().any(|name| is_settled_name(name))
     }
 
-    /// Verifies the settled files, on which the snapshot relies up to `required`. Returns their offsets, and those among
-    /// them whose records are lost. Blocks.
+    /// Verifies the settled files, on which the snapshot relies up to `required`. Returns the range of settled offsets,
+    /// and the ranges within it whose records are lost. Blocks.
     pub fn salvage_settled(
         &mut self,
         required: SettledEnd,
@@ -54,7 +55,7 @@ impl LogSalvage {
         if self.end.offset < manifest.end() {
             self.add_fault("its segments end before its settled files");
         }
-        // New records at settled offsets would never be read.
+        // Pad the log up to the settled end, because new records at settled offsets would never be read.
         while let lacking @ 1.. = manifest.end().since(self.end.offset) {
             let offsets = u32::try_from(lacking).unwrap_or(OFFSETS_PER_BATCH_MAX);
             self.append_segment(Batch::without_records(offsets), None);
@@ -62,7 +63,8 @@ impl LogSalvage {
         Ok((manifest.start..manifest.end(), lost))
     }
 
-    /// Of overlapping files the newest counts: a complete file is valid before its commit.
+    /// Rebuilds the manifest from the files' footers. Among overlapping files the newest wins, because a complete file
+    /// is valid even before it is committed.
     fn rebuild_manifest(
         &mut self,
         required: SettledEnd,
@@ -129,7 +131,7 @@ impl LogSalvage {
                 ));
                 let valid = Batch::split_all(run.clone()).filter(|it| it.check_crc().is_ok());
                 if valid.map(|it| it.total_bytes()).sum::<usize>() == run.len() {
-                    // So some offset or term is wrong.
+                    // Every batch matches its own checksum, so an offset or term is wrong, and no batch can be trusted.
                     lost.push(block.offsets);
                     continue;
                 }
@@ -156,7 +158,7 @@ impl LogSalvage {
         footer.entry(id, last_append)
     }
 
-    /// A missing file reads as empty, and a bad sector as damage.
+    /// Reads a whole settled file. A missing file reads as empty, and a bad sector as damage.
     fn read_settled(&self, id: u64) -> Result<Bytes, SalvageError> {
         let file = self.path.join(file_name(id));
         match SegmentSource::open(&*self.disk, &file, Default::default()) {
@@ -175,7 +177,8 @@ fn footer_of(file: &[u8]) -> Option<SettledFooter> {
     (footer.blocks.last()?.bytes.end == at.start).then_some(footer)
 }
 
-/// Keeps the valid batches of `run`, whose last one ended with `offsets`.
+/// Passes the valid record batches in `run` to `encoder`, and adds the offsets of the damaged ones to `lost`. `run`
+/// originally covered `offsets`.
 fn keep_valid(
     encoder: &mut SettledEncoder,
     run: Bytes,

@@ -1,4 +1,5 @@
-//! Reads a segment file as a start would find it after replaying the append journal. Bad sectors read as damage.
+//! Reads a segment file as a starting broker would find it after replaying the append journal. Bad sectors read as
+//! damage.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -12,7 +13,7 @@ use crate::append_journal::SegmentWrites;
 use crate::disk::{Disk, DiskFile};
 use crate::repair::TolerantFile;
 
-/// How much is read at once, in bytes.
+/// The minimum size of a read from the file, in bytes.
 pub(super) const WINDOW_BYTES: u64 = 256 << 10;
 
 /// The append journal's writes to one segment file, in order.
@@ -22,7 +23,7 @@ pub(super) struct SegmentPatches(Vec<(u64, Vec<u8>)>);
 pub(super) type PatchesByFile = BTreeMap<std::path::PathBuf, Arc<SegmentPatches>>;
 
 impl SegmentPatches {
-    /// Like replay, skips the writes to a file that does not exist.
+    /// Adds journaled writes. Like replay, skips superseded writes and writes to a file that does not exist.
     pub(super) fn add(
         &mut self,
         disk: &dyn Disk,
@@ -41,7 +42,7 @@ impl SegmentPatches {
         Ok(())
     }
 
-    /// Writes and syncs them.
+    /// Applies the writes to the segment file and syncs it.
     pub(super) fn apply(&self, disk: &dyn Disk, path: &Path) -> io::Result<()> {
         if self.0.is_empty() {
             return Ok(());

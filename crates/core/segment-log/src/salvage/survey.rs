@@ -55,7 +55,7 @@ impl SalvageDirectory {
         survey.read_segments(&names)?;
         let mut log = survey.log;
         if log.end.index < first.index {
-            // Left by an interrupted reset.
+            // The segments end below the log start: an interrupted reset has left them.
             (log.segments, log.end) = (Vec::new(), first);
         }
         log.assign_terms();
@@ -64,7 +64,7 @@ impl SalvageDirectory {
 }
 
 impl LogSalvage {
-    /// Returns whether the term table is intact.
+    /// Reads the term table, and returns whether it is intact.
     fn read_terms(&mut self, names: &[SegmentName]) -> Result<bool, SalvageError> {
         let file = self.path.join(TERM_FILE);
         let reason = match read_or_lost(&*self.disk, &file, SMALL_FILE_BYTES_MAX)? {
@@ -83,7 +83,8 @@ impl LogSalvage {
         Ok(false)
     }
 
-    /// The log starts after its snapshot at the earliest, because a start completes an interrupted purge.
+    /// Determines the log start. It is never before the snapshot, because a starting broker completes an interrupted
+    /// purge.
     fn read_start(
         &mut self,
         snapshot: Option<(LogId, Offset)>,
@@ -147,7 +148,7 @@ impl LogSurvey {
         needed.is_none_or(|end| end.index <= index)
     }
 
-    /// Adds a segment for the entries up to `next`, or up to the recorded end.
+    /// Adds a segment that replaces a missing file, for the entries up to `next` or up to the recorded end.
     fn add_missing(&mut self, next: Option<EndPosition>) -> Result<(), SalvageError> {
         let name = SegmentName::at(self.log.end);
         let file = self.log.path.join(name.log_file());
@@ -157,7 +158,7 @@ impl LogSurvey {
         self.add_damaged(name, Vec::new(), (name.base_offset, true), next)
     }
 
-    /// Returns false if the log ends in this segment.
+    /// Scans a segment and adds it to the log. Returns false if the log ends in this segment.
     fn read_segment(
         &mut self,
         name: SegmentName,
@@ -211,8 +212,8 @@ impl LogSurvey {
         Ok(!is_torn || next == Some(self.log.end))
     }
 
-    /// Adds a segment whose gaps hold all entries that it lacks up to `next`, or up to the recorded end. Its pieces end
-    /// at `offset`.
+    /// Adds a damaged segment, and sizes its gaps so that it reaches `next`, or else the recorded end. `offset` is the
+    /// end offset of `pieces`.
     fn add_damaged(
         &mut self,
         name: SegmentName,
@@ -240,7 +241,7 @@ impl LogSurvey {
         }
         let mut pieces = number_gaps(name, pieces, self.log.first());
         if let (None, Some(SegmentPiece::Gap(last))) = (next, pieces.last_mut()) {
-            // No later file depends on these indexes.
+            // No later file depends on these indexes, so add no more replacements than the offsets need.
             last.fillers = last.fillers.min(last.batches() + 1);
         }
         self.log.end = EndPosition {
@@ -261,15 +262,15 @@ impl LogSurvey {
     }
 }
 
-/// Divides `missing` entries among the gaps. Returns how many they need at least. Unless `is_exact`, the number is a
-/// lower bound.
+/// Divides `missing` entries among the gaps, and returns the minimum number that the gaps need. Unless `is_exact`,
+/// `missing` is only a lower bound.
 fn count_gaps(name: SegmentName, pieces: &mut [SegmentPiece], missing: u64, is_exact: bool) -> u64 {
     let gaps = pieces
         .iter_mut()
         .enumerate()
         .filter_map(|(at, piece)| match piece {
             SegmentPiece::Gap(gap) => {
-                // A group's first entry names its members.
+                // A gap at index zero needs an extra entry for the group's membership.
                 gap.fillers =
                     gap.batches() + u64::from(at == 0 && name.base_index == LogIndex::ZERO);
                 Some(gap)
@@ -322,7 +323,7 @@ fn number_gaps(
 }
 
 impl SegmentPiece {
-    /// The number of its entries.
+    /// The number of entries in the piece.
     pub(super) fn count(&self) -> u64 {
         match self {
             Self::Run { count, .. } => *count,

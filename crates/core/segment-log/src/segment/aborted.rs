@@ -10,7 +10,7 @@ use model::{AbortedRange, Offset, ProducerId};
 
 use crate::small_file::PayloadReader;
 
-/// Ascending by their markers.
+/// A segment's aborted ranges, ascending by marker offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AbortedIndex {
     ranges: Vec<AbortedRange>,

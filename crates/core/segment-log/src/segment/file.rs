@@ -29,11 +29,12 @@ pub(crate) struct OpenSegment {
 #[derive(Default)]
 struct SegmentHandle {
     file: Option<Arc<dyn DiskFile>>,
-    /// `None` while the segment is active; the log's state then holds the index.
+    /// The sparse index; `None` while the segment is active, because the log's state then holds it.
     index: Option<Arc<SparseIndex>>,
     /// Whether the log writes through this handle, so that it must stay open.
     is_written_to: bool,
-    /// The log closed its handle before sealing the segment, so this is the only copy of the index.
+    /// Whether the log closed its handle before sealing the segment. The index is then not stored yet, and must stay in
+    /// memory.
     is_detached: bool,
 }
 
@@ -47,7 +48,7 @@ impl SegmentHandle {
         }
     }
 
-    /// Takes what can be reloaded from disk.
+    /// Takes the parts that can be reloaded from disk: the file, and the index unless it is the only copy.
     fn take(&mut self) -> Self {
         Self {
             file: self.file.take(),
@@ -64,7 +65,7 @@ impl SegmentHandle {
     }
 }
 
-/// One segment's file, open or not.
+/// A segment's file, which may be open or closed.
 pub(crate) struct SegmentFile {
     pub(crate) name: SegmentName,
     pub(crate) path: PathBuf,
@@ -127,7 +128,7 @@ impl SegmentFile {
         held.is_written_to = true;
     }
 
-    /// Opens the file that [`SegmentFile::detach`] has closed, for the log to write through.
+    /// Reopens the file that [`SegmentFile::detach`] closed, so that the log can write to it.
     pub(crate) fn open_to_write(&self, disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
         let mut held = self.held.lock();
         let (file, _) = held.open(disk, &self.path)?;
@@ -149,7 +150,7 @@ impl SegmentFile {
         (held.is_written_to, held.is_detached) = (false, false);
     }
 
-    /// As [`SegmentFile::close`], unless the log writes to it.
+    /// Like [`SegmentFile::close`], but does nothing while the log writes to the file.
     pub(crate) fn close_unless_written_to(&self) {
         let mut held = self.held.lock();
         if !held.is_written_to {
@@ -164,7 +165,7 @@ impl SegmentFile {
         self.held.lock().index = Some(Arc::new(index));
     }
 
-    /// The index, where it is in memory.
+    /// The sparse index, if it is in memory.
     pub(crate) fn index(&self) -> Option<Arc<SparseIndex>> {
         self.held.lock().index.clone()
     }
@@ -244,7 +245,8 @@ pub(crate) fn read_index(
     }))
 }
 
-/// Stores the index of a synced segment. It is checksummed and can be rebuilt, so it needs no sync and a failure is harmless.
+/// Stores the index of a synced segment. The index is checksummed and can be rebuilt, so it needs no sync and a failure
+/// is harmless.
 pub(crate) fn write_index(disk: &dyn Disk, path: &Path, bytes: &[u8]) {
     let written = durable::remove_if_there(disk, path)
         .and_then(|()| disk.create(path))

@@ -29,7 +29,8 @@ impl SegmentName {
         names
     }
 
-    /// Removes and returns the ascending `names` that lie wholly below `first`, as their successors' names show.
+    /// Removes from the ascending `names`, and returns, the segments that lie wholly below `first`. A segment's end is
+    /// known from its successor's name.
     pub(crate) fn take_purged(names: &mut Vec<Self>, first: LogIndex) -> Vec<Self> {
         let begun = names.partition_point(|name| name.base_index <= first);
         names.drain(..begun.saturating_sub(1)).collect()

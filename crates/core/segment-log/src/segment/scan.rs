@@ -13,7 +13,7 @@ use super::verified::VerifiedRanges;
 use crate::disk::DiskFile;
 use crate::term_table::TermTable;
 
-/// How much is read at once, in bytes.
+/// The minimum size of a read from the file, in bytes.
 const WINDOW_BYTES: u64 = 256 << 10;
 
 /// The position of the next batch, and its expected index and offset.
@@ -25,7 +25,7 @@ pub(crate) struct ScanCursor {
 }
 
 impl ScanCursor {
-    /// At a segment's first batch.
+    /// The cursor at a segment's first batch.
     pub(crate) fn start_of(name: SegmentName) -> Self {
         Self {
             index: name.base_index,
@@ -34,7 +34,7 @@ impl ScanCursor {
         }
     }
 
-    /// Past the batch that is here.
+    /// The cursor after the batch with this header, which begins at `self`.
     pub(crate) fn after(self, header: &BatchHeader) -> Self {
         Self {
             index: self.index.next(),
@@ -59,7 +59,7 @@ pub(crate) struct ScannedBatch {
     pub(crate) index: LogIndex,
     pub(crate) position: u64,
     pub(crate) header: BatchHeader,
-    /// The whole batch, if the scan read it. It reads every marker.
+    /// The whole batch, if the scan read it. Transaction markers are always read.
     pub(crate) batch: Option<Batch>,
 }
 

@@ -8,8 +8,9 @@
 //!  24  u64  end index          58  u8 + i64  last append
 //!  67  per entry: u64 index, u64 offset, u64 position, u8 + i64 largest timestamp before
 //! ```
-//! in the frame of `small_file`, magic `SLi1`. Written when a segment is sealed; rebuilt when missing,
-//! stale or damaged. A segment with aborted ranges has the magic `SLi2`, and those ranges at byte 67, before the entries.
+//! in the frame of `small_file`, magic `SLi1`. The index is written when a segment is sealed, and rebuilt if it is
+//! missing, stale or damaged. The index of a segment with aborted ranges has the magic `SLi2`, and holds those ranges
+//! at byte 67, before the entries.
 
 use model::batch::BatchHeader;
 use model::{AbortedRange, LogIndex, Offset, Timestamp};
@@ -28,7 +29,7 @@ pub(crate) struct IndexEntry {
     pub(crate) index: LogIndex,
     pub(crate) offset: Offset,
     pub(crate) position: u64,
-    /// The running maximum over the segment's records before it.
+    /// The largest timestamp of the segment's records before this batch.
     pub(crate) max_timestamp_before: Option<Timestamp>,
 }
 
@@ -42,17 +43,17 @@ impl IndexEntry {
     }
 }
 
-/// Entries, ascending in index and position.
+/// The sparse index of one segment. Its entries ascend in index and position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SparseIndex {
     entries: Vec<IndexEntry>,
     pub(crate) aborted: AbortedIndex,
-    /// The position of the damage that ended its rebuilding. Later aborted ranges are unknown.
+    /// If damage ended the rebuilding of this index, its position. Aborted ranges after it are unknown.
     pub(crate) damaged_at: Option<u64>,
 }
 
 impl SparseIndex {
-    /// Accounts for the segment's next batch and the range that it aborts, here and in `facts`.
+    /// Adds the segment's next batch, and the range that it aborts if any, to this index and to `facts`.
     pub(crate) fn count(
         &mut self,
         facts: &mut SegmentSummary,
@@ -98,7 +99,7 @@ impl SparseIndex {
         self.before(self.entries.partition_point(|e| e.offset <= offset))
     }
 
-    /// The last entry with no timestamp of `wanted` or later before it.
+    /// The last entry before which all timestamps are below `wanted`.
     pub(crate) fn before_timestamp(&self, wanted: Timestamp) -> Option<IndexEntry> {
         self.before(
             self.entries

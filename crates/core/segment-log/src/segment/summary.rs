@@ -11,14 +11,14 @@ pub(crate) struct SegmentSummary {
     pub(crate) name: SegmentName,
     pub(crate) end_offset: Offset,
     pub(crate) end_index: LogIndex,
-    /// The bytes of its batches; the file may be longer, with zeros.
+    /// The total size of the segment's batches. The file may be longer, because of preallocated zeros.
     pub(crate) bytes: u64,
-    /// The largest timestamp of its records; `None` where it holds control batches only.
+    /// The largest record timestamp; `None` if the segment holds only control batches.
     pub(crate) max_timestamp: Option<Timestamp>,
     /// When this process, or the one that sealed it, made the first append.
     pub(crate) first_append: Option<Timestamp>,
     pub(crate) last_append: Option<Timestamp>,
-    /// The lowest offset that its markers abort, which may lie in an earlier segment.
+    /// The lowest offset that the segment's markers abort, which may lie in an earlier segment.
     pub(crate) aborted_from: Option<Offset>,
 }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::disk::DiskFile;
 
-/// Disjoint, ascending, never touching ranges.
+/// Verified byte ranges, ascending. They neither overlap nor touch.
 #[derive(Debug, Default)]
 pub(crate) struct VerifiedRanges(Vec<Range<u64>>);
 

@@ -1,9 +1,10 @@
-//! Copies settled records from other replicas, by offset, in place of the local ones. It knows no peers.
+//! Replaces local settled records with copies from other replicas, by offset. This module does not deal with peers.
 //!
-//! A source must have settled at least as far as the copy ends. It then lacks every record that a later one below that end
-//! supersedes, however its files are cut and whatever it cleans meanwhile. A copy that extends the files first replaces all
-//! old ones, oldest first: they may hold values whose tombstones the source has dropped. So no deleted key comes back, also
-//! after a crash, and there is never a second set of files.
+//! A source must have settled at least up to the end of the copy. The source then holds no record that is superseded by
+//! a later record below that end, regardless of how it divides its files or what it cleans meanwhile. A copy that
+//! extends the local files first replaces all the old ones, oldest first, because they may hold values whose tombstones
+//! the source has dropped. So a deleted key never reappears, even after a crash, and there is never a second set of
+//! files.
 
 use std::io;
 use std::sync::Arc;
@@ -19,15 +20,16 @@ use crate::planted::{self, Bug};
 
 const PART_BYTES: usize = 1 << 20;
 
-/// What a copy needs next.
+/// The range of offsets that a copy needs next.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WantedPart {
     pub from: Offset,
     pub up_to: Offset,
-    /// How far the source must have settled.
+    /// The offset up to which the source must have settled.
     pub reach: Offset,
-    /// Whether the copy ends at `reach`, and is of no use once the source's snapshot is later.
+    /// Whether the copy extends the local files to `reach`, instead of replacing a damaged file. Such a copy is of no
+    /// use once the source has a later snapshot.
     pub extends: bool,
 }
 
@@ -38,11 +40,11 @@ pub struct SettledPart {
     pub batches: Vec<Bytes>,
     /// Where the next part begins.
     pub next_offset: Offset,
-    /// The term there, if the file ends there.
+    /// The term at `next_offset`, if the source's file ends there.
     pub end_term: Option<Term>,
-    /// Of the file.
+    /// The [`last_append`](crate::SettledEntry::last_append) of the source's file.
     pub last_append: Timestamp,
-    /// Of the file.
+    /// The [`first_tombstone`](crate::SettledEntry::first_tombstone) of the source's file.
     pub first_tombstone: Option<Offset>,
 }
 
@@ -57,13 +59,13 @@ pub struct SettledCopy {
 }
 
 impl SettledFiles {
-    /// Reads a part for another replica; `None` if too little is settled here. Blocks.
+    /// Reads a part for another replica; `None` if this replica has not settled far enough. Blocks.
     pub fn read_part(&self, wanted: WantedPart) -> Result<Option<SettledPart>, ReadFromError> {
         let manifest = self.manifest();
         if manifest.end() < wanted.reach.max(wanted.up_to) {
             return Ok(None);
         }
-        // The other replica will apply the same log start before it serves.
+        // Skip offsets below the log start: the other replica applies the same log start before it serves reads.
         let from = wanted.from.max(manifest.start);
         let Some(file) = manifest.above(from).first().filter(|_| from < wanted.up_to) else {
             return Ok(Some(SettledPart {
@@ -82,7 +84,8 @@ impl SettledFiles {
         }))
     }
 
-    /// Begins or resumes a copy that extends the files to `end`. `None` if they reach it, or a writer is at work.
+    /// Begins or resumes a copy that extends the files to `end`. `None` if they already reach it, or if another writer
+    /// exists.
     pub fn extend_to(self: &Arc<Self>, end: SettledEnd) -> Option<SettledCopy> {
         let writer = self.writer().filter(|_| !self.reaches(end.offset))?;
         let (manifest, uncopied) = (self.manifest(), self.state.lock().uncopied.clone());
@@ -99,8 +102,8 @@ impl SettledFiles {
         Some(SettledCopy::new(writer, from, end, end.offset))
     }
 
-    /// Begins a copy that replaces one damaged file, or all after the loss of the manifest. `None` without damage, or if a
-    /// writer is at work.
+    /// Begins a copy that replaces one damaged file, or all files if the manifest is lost. `None` if nothing is
+    /// damaged, or if another writer exists.
     pub fn replace_damaged(self: &Arc<Self>) -> Option<SettledCopy> {
         let lacking = self.state.lock().lacking();
         if let Some(end) = lacking {
@@ -121,7 +124,7 @@ impl SettledFiles {
 impl SettledCopy {
     fn new(mut writer: SettledWriter, from: Offset, end: SettledEnd, reach: Offset) -> Self {
         writer.seek(from);
-        // Larger than the cleaner's: a replica is missing meanwhile.
+        // Sync in larger steps than the cleaner does: the group is short of a replica until the copy ends.
         writer.steps = SyncSteps::of_at_least(PART_BYTES as u64);
         Self {
             writer,
@@ -133,7 +136,7 @@ impl SettledCopy {
         }
     }
 
-    /// `None` once the copy is complete and durable.
+    /// The part to fetch next; `None` once the copy is complete and durable.
     pub fn wanted(&self) -> Option<WantedPart> {
         (self.next < self.end.offset).then(|| WantedPart {
             from: self.next,
@@ -143,7 +146,7 @@ impl SettledCopy {
         })
     }
 
-    /// Stores the part that was wanted. Blocks.
+    /// Stores the part that [`SettledCopy::wanted`] asked for. Blocks.
     pub fn store(mut self, part: SettledPart) -> Result<Self, SettleError> {
         let replaced = self.replaced_end();
         let limit = replaced.unwrap_or(self.end);
@@ -160,15 +163,16 @@ impl SettledCopy {
             self.writer.trim(Offset::ZERO)?;
         }
         self.last_append = self.last_append.max(part.last_append);
-        // On a full disk, each new file must free the segments that it replaces before the next fits.
+        // Keep files small on a full disk: each must free the segments that it replaces before the next one fits.
         let file_bytes =
             (8 * self.writer.files.shared.budget.step_bytes_max()).max(PART_BYTES as u64);
         for batch in part.batches.into_iter().flat_map(Batch::split_all) {
-            // Another source may have a longer form of the last batch.
+            // Skip an overlapping batch: another source may hold the last stored batch with more of its records.
             if self.writer.encoder.accepts(&batch) {
                 let header = batch.header();
                 if header.base_offset() < self.writer.encoder.first_offset {
-                    // It may have records below the log start, which the cleaner then sees.
+                    // The first batch may begin below the log start. Begin the file there, so that the cleaner sees
+                    // those records.
                     self.writer.seek(header.base_offset());
                 }
                 if let Some(term) = header

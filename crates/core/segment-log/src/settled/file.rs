@@ -1,4 +1,4 @@
-//! The bytes of a settled file. No I/O.
+//! The byte format of a settled file. This module does no I/O.
 //!
 //! ```text
 //! blocks   whole batches with their original offsets and terms, ascending; about 256 KiB in each
@@ -6,11 +6,12 @@
 //!          u64 end offset, u64 end position, i64 largest timestamp (i64::MIN: none), u64 CRC-32
 //! trailer  u32 bytes of the footer
 //! ```
-//! A block's checksum also covers offsets and terms, which those of the batches do not.
+//! A block's checksum also covers offsets and terms, which the batches' own checksums do not.
 //!
-//! If the last offset has no record, a commit marker of no producer stands there. Kafka's clients need it to move their
-//! position to the end: librdkafka gives up after some responses that hold only a batch without records, and
-//! kafkajs asks for one again and again. A client that would take the marker for a record does not get it.
+//! If a file's last offset has no record, it holds a *filler*: a commit marker that belongs to no producer. Kafka's
+//! clients need the filler to move their position to the end: librdkafka gives up after a few responses that hold only
+//! a batch without records, and kafkajs fetches such a batch again and again. The filler is not sent to a client that
+//! would mistake it for a record.
 
 use std::mem;
 use std::ops::Range;
@@ -25,7 +26,7 @@ use crate::small_file::{self, PayloadReader, SmallFileError};
 const MAGIC: [u8; 4] = *b"SLf1";
 const BLOCK_BYTES: u64 = 256 << 10;
 pub(crate) const TRAILER_BYTES: u64 = 4;
-/// Enough for 8 GiB of blocks.
+/// The largest footer, which is enough for 8 GiB of blocks.
 const FOOTER_BYTES_MAX: u64 = 1 << 20;
 
 pub(crate) const FILLER: TransactionMarker = TransactionMarker {
@@ -64,7 +65,7 @@ pub(crate) struct SettledFooter {
 }
 
 impl SettledFooter {
-    /// Where the footer is in a file of this length and trailer.
+    /// The byte range of the footer in a file with this length and trailer.
     pub(crate) fn locate(length: u64, trailer: &[u8]) -> Option<Range<u64>> {
         let bytes = u64::from(u32::from_be_bytes(trailer.try_into().ok()?));
         let end = length.checked_sub(TRAILER_BYTES)?;
@@ -111,7 +112,8 @@ impl SettledFooter {
         })
     }
 
-    /// The entry of its file, which may hold tombstones anywhere.
+    /// The manifest entry for this footer's file. The footer does not locate tombstones, so the entry allows them at
+    /// any offset.
     pub(crate) fn entry(&self, id: u64, last_append: Timestamp) -> SettledEntry {
         let (encoded, blocks) = (self.encode(), &self.blocks);
         SettledEntry {
@@ -148,7 +150,7 @@ impl SettledEncoder {
         }
     }
 
-    /// The bytes of its batches.
+    /// The total size of the batches pushed so far.
     pub(crate) fn bytes(&self) -> u64 {
         self.block.bytes.end
     }
@@ -157,7 +159,8 @@ impl SettledEncoder {
         self.block.offsets.end
     }
 
-    /// Whether a batch can be the next. The first may begin below the file, at a log start inside it.
+    /// Whether `batch` can be pushed next. The first batch may begin below the file's first offset, because the log
+    /// start may lie inside a batch.
     pub(crate) fn accepts(&self, batch: &Batch) -> bool {
         let (header, end) = (batch.header(), self.end_offset());
         header.end_offset() > end && (header.base_offset() >= end || self.bytes() == 0)
@@ -182,7 +185,8 @@ impl SettledEncoder {
         }
     }
 
-    /// Ends the file at `end`, which no batch passes. Returns its footer and its unwritten bytes.
+    /// Ends the file at `end`, which no batch may exceed, and adds a filler if needed. Returns the footer and the bytes
+    /// that remain to be written.
     pub(crate) fn finish(mut self, end: SettledEnd, time: Timestamp) -> (SettledFooter, Vec<u8>) {
         if let Some(last) = end.offset.previous().filter(|it| *it >= self.end_offset()) {
             let mut filler = FILLER.encode(time);

@@ -19,7 +19,7 @@ use crate::small_file::{self, PayloadReader, SmallFileError};
 
 pub(crate) const MANIFEST_FILE: &str = "settled";
 const MAGIC: [u8; 4] = *b"SLm1";
-/// A million files.
+/// The largest manifest, which is enough for a million files.
 const BYTES_MAX: usize = 64 << 20;
 
 /// Describes one settled file.
@@ -32,17 +32,17 @@ pub struct SettledEntry {
     /// The file's length.
     pub bytes: u64,
     pub(crate) footer_crc: u32,
-    /// `None` without records.
+    /// The largest record timestamp; `None` if the file has no records.
     pub max_timestamp: Option<Timestamp>,
-    /// None of its offsets was appended to the log later.
+    /// An upper bound on the time at which any of the file's offsets was appended to the log.
     pub last_append: Timestamp,
-    /// It has no tombstone below this offset, or none at all.
+    /// The file has no tombstone below this offset; `None` if it has no tombstones.
     pub first_tombstone: Option<Offset>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SettledManifest {
-    /// Lower offsets are below the log start.
+    /// The first settled offset. All lower offsets are below the log start.
     pub(crate) start: Offset,
     pub(crate) files: Vec<SettledEntry>,
 }
@@ -71,8 +71,8 @@ impl SettledManifest {
         self.files.split_at(below).1
     }
 
-    /// With `new` in place of the files that it overlaps. `None` if that would leave a gap after a file, or drop
-    /// the end of one.
+    /// Returns the manifest with `new` in place of the files that it overlaps. `None` if the files would then not be
+    /// contiguous, or if `new` covers no offsets.
     pub(super) fn with(&self, new: SettledEntry) -> Option<Self> {
         let before = self
             .files

@@ -1,4 +1,5 @@
-//! Reads settled files in whole, verified blocks. A read opens its files and maps nothing. All of this blocks.
+//! Reads settled files in whole, verified blocks. Each read opens the files that it needs and uses no mapping. All
+//! calls block.
 
 use std::io;
 use std::ops::Range;
@@ -17,7 +18,7 @@ use crate::{FetchedBatches, ReadFromError, ReadLogError, is_transient};
 
 impl SettledFiles {
     /// Like [`Log::read_from`](crate::Log::read_from), but the batches have gaps, and stop at the settled end. The only
-    /// marker is the one that may stand for the last settled offset.
+    /// possible marker is the filler at the last settled offset.
     pub fn read_from(
         &self,
         from: Offset,
@@ -42,7 +43,7 @@ impl SettledFiles {
                     Ok(Some(true)) => {}
                     Ok(None) => continue 'again,
                     Err(error) if read.fetched.bytes == 0 => return Err(error.into()),
-                    // The next read reports an error.
+                    // Return the batches read so far; the next read reports any error.
                     Ok(Some(false)) | Err(_) => break,
                 }
             }
@@ -50,7 +51,8 @@ impl SettledFiles {
         }
     }
 
-    /// Where a search from `from` on for a timestamp of at least `wanted` should begin; `None` if no file has one.
+    /// The offset, at or after `from`, at which to begin searching for a timestamp of at least `wanted`; `None` if no
+    /// file has such a timestamp.
     pub fn seek_timestamp(
         &self,
         wanted: Timestamp,
@@ -84,7 +86,7 @@ impl SettledFiles {
         self.visit(entry, verify).map(drop)
     }
 
-    /// Fails if the manifest should have this offset and does not.
+    /// Returns the manifest. Fails if `offset` is settled but the manifest has lost the file for it.
     fn manifest_for(&self, offset: Offset) -> Result<Arc<SettledManifest>, ReadLogError> {
         let state = self.state.lock();
         if (state.manifest.end()..state.end()).contains(&offset) {
@@ -98,7 +100,8 @@ impl SettledFiles {
         Ok(state.manifest.clone())
     }
 
-    /// Opens a file for `read`, and records damage. `None` if that failed because the file has been replaced.
+    /// Opens a file, passes it to `read`, and records any damage. Returns `None` if the read failed because the file
+    /// has been replaced.
     fn visit<T>(
         &self,
         entry: &SettledEntry,
@@ -208,7 +211,7 @@ struct SettledRead {
 }
 
 impl SettledRead {
-    /// Returns whether the read goes on after it.
+    /// Adds a file's batches. Returns whether the read should continue with the next file.
     fn add_file(&mut self, file: &OpenSettledFile) -> Result<bool, ReadLogError> {
         let from = self.fetched.next_offset;
         for block in file.blocks.iter().filter(|it| it.offsets.end > from) {
@@ -236,7 +239,7 @@ impl SettledRead {
                 break;
             }
             fetched.next_offset = header.end_offset();
-            // A marker is the last batch of its file.
+            // A marker here is a filler, the last batch of its file. Return it only at the settled end.
             if !header.is_marker() || header.end_offset() == self.end {
                 fetched.has_transactions |= header.is_transactional();
                 fetched.bytes += bytes;
@@ -245,7 +248,7 @@ impl SettledRead {
         }
         if !run.is_empty() {
             let run = block.slice(run);
-            // A slice would keep memory that no budget counts.
+            // Copy a small run: a slice would keep the whole block in memory, which no budget accounts for.
             let is_small = run.len() < block.len() / 2;
             fetched.batches.push(if is_small {
                 Bytes::copy_from_slice(&run)

@@ -1,4 +1,4 @@
-//! Replaces settled files, one new file at a time. All of this blocks.
+//! Replaces settled files, one new file at a time. Calls block unless they say otherwise.
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
@@ -19,14 +19,14 @@ use crate::disk::{Disk, DiskFile, durable};
 use crate::space::CleanedFile;
 use crate::{NoSpace, ReadFromError, SyncFailed};
 
-/// A file is synced in steps of at least this size, so that no sync holds up those of producers for long.
+/// A file is synced in steps of at least this size, so that no single sync delays producers' syncs for long.
 const SYNC_BYTES_MIN: u64 = 256 << 10;
 
 /// Why records were not settled. What was committed before stays valid.
 #[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum SettleError {
-    /// The call can be repeated. After any other error the writer must be dropped.
+    /// The disk is too full, and the call can be repeated. After any other error the writer must be dropped.
     #[error(transparent)]
     NoSpace(#[from] NoSpace),
     #[error(transparent)]
@@ -38,7 +38,7 @@ pub enum SettleError {
 }
 
 impl SettleError {
-    /// Names the file or directory of an I/O error.
+    /// Returns a function that attaches a file or directory to an I/O error.
     pub fn at(file: &Path) -> impl FnOnce(io::Error) -> Self {
         |source| Self::Io {
             file: file.to_owned(),
@@ -47,7 +47,8 @@ impl SettleError {
     }
 }
 
-/// The only writer of a log's settled files. It has one unfinished file, which dropping it abandons.
+/// The only writer of a log's settled files. It builds one file at a time; dropping the writer abandons an unfinished
+/// file.
 pub struct SettledWriter {
     pub(super) files: Arc<SettledFiles>,
     pub(super) encoder: SettledEncoder,
@@ -57,7 +58,7 @@ pub struct SettledWriter {
 }
 
 impl SettledFiles {
-    /// `None` while there is another. Does not block.
+    /// Returns the writer; `None` while another one exists. Does not block.
     pub fn writer(self: &Arc<Self>) -> Option<SettledWriter> {
         let is_taken = mem::replace(&mut self.state.lock().has_writer, true);
         (!is_taken).then(|| SettledWriter {
@@ -86,7 +87,8 @@ impl SettledWriter {
         let start = files
             .first()
             .map_or(log_start.max(old.end()), |it| it.first_offset);
-        // After a failed commit, either manifest may be on the disk.
+        // Store the manifest if there are leftovers too: after a failed commit, the old or the new one may be on the
+        // disk.
         let is_due = start != old.start || self.files.state.lock().has_leftovers;
         match is_due {
             true => self.store(SettledManifest { start, files }),
@@ -94,7 +96,7 @@ impl SettledWriter {
         }
     }
 
-    /// Begins the next file here: at the start of an old one, at their end, or at the log start.
+    /// Sets the first offset of the next file: the start of an existing file, the settled end, or the log start.
     pub fn seek(&mut self, first_offset: Offset) {
         debug_assert!(self.bytes() == 0, "an unfinished file");
         self.encoder = SettledEncoder::new(first_offset);
@@ -105,7 +107,8 @@ impl SettledWriter {
         self.encoder.bytes()
     }
 
-    /// Adds a record batch, in memory. It has no tombstone below `first_tombstone`, or none at all.
+    /// Buffers a record batch in memory. The batch has no tombstone below `first_tombstone`, or none at all if that is
+    /// `None`.
     pub fn push(&mut self, batch: &Batch, first_tombstone: Option<Offset>) {
         self.encoder.push(batch);
         self.first_tombstone = self.first_tombstone.or(first_tombstone);
@@ -128,8 +131,8 @@ impl SettledWriter {
         written.map_err(SettleError::at(&self.files.file_path(id)))
     }
 
-    /// Ends the file at the end of an old one or above all, durably puts it in place of those that it overlaps, and
-    /// deletes them. The next file begins at `end`.
+    /// Finishes the file at `end`, which must be the end of an existing file or lie above all of them. Then durably
+    /// replaces the files that it overlaps, and deletes them. The next file begins at `end`.
     pub fn commit(&mut self, end: SettledEnd, last_append: Timestamp) -> Result<(), SettleError> {
         self.flush()?;
         let (id, file) = self.file()?;
@@ -209,7 +212,7 @@ impl SettledWriter {
         Ok(())
     }
 
-    /// Fails once the directory may have another owner.
+    /// Runs a file operation. Fails if the log is closed, because its directory may then have another owner.
     fn change<T>(
         &self,
         path: &Path,
@@ -224,10 +227,10 @@ impl SettledWriter {
     }
 }
 
-/// When a file is synced, in bytes.
+/// Paces the syncs of a file that is being written.
 pub(super) struct SyncSteps {
     least: u64,
-    /// Until the next sync.
+    /// The bytes that may still be written before the next sync.
     left: u64,
 }
 

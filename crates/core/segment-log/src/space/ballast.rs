@@ -1,8 +1,8 @@
 //! The ballast: a file of zeros that shrinks on a full disk, so that small writes (deletions, log starts, terms,
 //! snapshots, Raft's own entries) still succeed.
 //!
-//! It shrinks in steps, because another program may take whatever becomes free. Its upper half also pays for other
-//! writes, and only a start takes its last part.
+//! The ballast shrinks in steps, because another program may take whatever becomes free. Half of it is also available
+//! to other writes. Its last part is released only while a broker starts.
 
 use std::fmt;
 use std::io;
@@ -17,20 +17,20 @@ use crate::disk::{Disk, DiskFile};
 const BALLAST_FILE: &str = "ballast";
 /// Enough for two small files for each of 256 logs.
 const BALLAST_BYTES: u64 = 2 << 20;
-/// What other writes leave for those that free space.
+/// The part that other writes must leave to the writes that free space.
 pub(super) const KEPT_BYTES: u64 = BALLAST_BYTES / 2;
 const BLOCK_BYTES: u64 = 4096;
 /// The ballast takes at most this fraction (1/N) of the free space.
 const PART_OF_FREE: u64 = 16;
 const STEP_BYTES: u64 = 128 << 10;
-/// What a running broker leaves for later starts.
+/// The part that a running broker never releases, so that later starts can still write.
 const START_BYTES: u64 = 128 << 10;
 const START_STEP_BYTES: u64 = 32 << 10;
 
 #[derive(Default)]
 pub(crate) struct Ballast {
     file: Option<Arc<dyn DiskFile>>,
-    /// Its current size in bytes.
+    /// The current size of the file, in bytes.
     held: Mutex<u64>,
 }
 
@@ -95,7 +95,7 @@ impl Ballast {
         self.shrink(STEP_BYTES, START_BYTES)
     }
 
-    /// Frees the space for a large write, if the upper half covers it. Returns whether it did.
+    /// Frees the space for a large write, if at least `KEPT_BYTES` would remain. Returns whether it did.
     pub(crate) fn release_for(&self, bytes: u64) -> bool {
         let bytes = bytes.next_multiple_of(BLOCK_BYTES) + BLOCK_BYTES;
         let is_covered = self.bytes() >= KEPT_BYTES + bytes;
@@ -117,7 +117,7 @@ impl Ballast {
         true
     }
 
-    /// Fills it again, as far as there is space.
+    /// Grows the ballast back towards its full size, as far as the free space allows.
     pub(crate) fn restore(&self, disk: &dyn Disk) {
         let mut held = self.held.lock();
         let Some(file) = self.file.as_ref().filter(|_| *held < BALLAST_BYTES) else {

@@ -1,4 +1,5 @@
-//! How much free space each priority must leave. No I/O.
+//! Computes each priority's *floor*: the free space that its writes must leave for the higher priorities, which are
+//! listed below it here. This module does no I/O.
 //!
 //! ```text
 //! Producing   ─ leaves 2 MiB, the rest of the debts, and a segment of each log that may have dead letters to
@@ -11,25 +12,25 @@
 
 use model::{SpaceDebt, SpacePriority};
 
-/// The slack, in bytes: this, and more per open log.
+/// The fixed part of the *slack*, the space kept for small writes. Each open log adds `SLACK_BYTES_PER_LOG`.
 const SLACK_BYTES: u64 = 1 << 20;
-/// One block for an entry and one for a small file.
+/// Enough for two blocks: one for an entry and one for a small file.
 const SLACK_BYTES_PER_LOG: u64 = 8 << 10;
 const CONSUMING_BYTES: u64 = 512 << 10;
 const MOVING_BYTES: u64 = 512 << 10;
-/// A segment of each coordinator; their logs are trimmed at each segment's end.
+/// Enough for a segment of each coordinator, whose logs are trimmed at each segment's end.
 const COMMITTING_BYTES: u64 = 3 << 20;
 const FORWARDING_BYTES: u64 = 2 << 20;
 
-/// What one log needs kept free, in bytes.
+/// The space that must be kept free for one log, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LogDemand {
     pub(super) debt: SpaceDebt,
-    /// Whether it has had a debt since it was opened.
+    /// Whether the log has had a debt since it was opened.
     pub(super) holds_messages: bool,
-    /// Its messages are copied out of a segment before that is deleted.
+    /// The size of the log's largest segment. Queue messages are copied out of a segment before it is deleted.
     pub(super) largest_segment: u64,
-    /// The size of its checkpoint, if that is too large for the slack.
+    /// The size of the log's checkpoint, or 0 if the slack covers it.
     pub(super) state: u64,
 }
 
@@ -53,7 +54,7 @@ impl SpaceFloors {
         let half_slack = (SLACK_BYTES + SLACK_BYTES_PER_LOG * open_logs) / 2;
         let fixed = [
             FORWARDING_BYTES,
-            // A new file may take the records of an old one and of a segment.
+            // A new settled file may hold the records of both an old settled file and a segment.
             COMMITTING_BYTES + 2 * self.cleaned_bytes,
             MOVING_BYTES,
             CONSUMING_BYTES,

@@ -1,6 +1,7 @@
-//! What the highest priorities may write below their floors, where another program has taken their space. No I/O.
+//! Overdrafts: the bytes that the highest priorities may write below their floors when another program has taken their
+//! space. This module does no I/O.
 //!
-//! The ballast pays for it. An overdraft is renewed once its priority, or a lower one, has space again.
+//! The ballast provides the space. An overdraft is renewed once its priority, or a lower one, has space again.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,14 +10,14 @@ use model::SpacePriority::{self, Committing, Consuming, Freeing};
 
 use super::ballast::KEPT_BYTES;
 
-/// For all logs together. It is small, because commits free nothing.
+/// The overdraft of [`Committing`], for all logs together. It is small, because commits free no space.
 const COMMITTING_BYTES: u64 = 64 << 10;
-/// For all logs together. It ends above the space that is kept for checkpoints.
+/// The overdraft of [`Consuming`], for all logs together. It leaves the space that is kept for checkpoints untouched.
 const CONSUMING_BYTES: u64 = 512 << 10;
-/// For each log, whatever the filesystem reports.
+/// The overdraft of [`Freeing`], for each log. It is granted regardless of the free space that the filesystem reports.
 const FREEING_BYTES: u64 = 128 << 10;
 
-/// The bytes taken since each renewal.
+/// The bytes taken from each overdraft since it was last renewed.
 #[derive(Debug, Default)]
 pub(super) struct Overdrafts {
     committing: u64,
@@ -25,7 +26,8 @@ pub(super) struct Overdrafts {
 }
 
 impl Overdrafts {
-    /// Notes that a write of this priority has fitted above its floor.
+    /// Renews the overdrafts of this priority and the higher ones, after a write of this priority has fitted above its
+    /// floor.
     pub(super) fn renew(&mut self, priority: SpacePriority) {
         if priority <= Committing {
             self.committing = 0;
@@ -38,7 +40,7 @@ impl Overdrafts {
         }
     }
 
-    /// What a priority below [`Freeing`] may still take. `cover` is the unclaimed space with the ballast.
+    /// The remaining overdraft of a priority below [`Freeing`]. `cover` is the unclaimed space, including the ballast.
     pub(super) fn left(&self, priority: SpacePriority, cover: u64) -> u64 {
         let left = match priority {
             Committing => COMMITTING_BYTES - self.committing,

@@ -1,4 +1,4 @@
-//! One open file of the real disk: written by pwritev, read by pread or through a map.
+//! An open file of the real disk. It is written with `pwritev`, and read with `pread` or through a memory mapping.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, IoSlice};
@@ -18,7 +18,7 @@ use super::super::mapping::{self, Mapping};
 use super::super::traits::DiskFile;
 use super::OpenFile;
 
-/// A large write that is about to be synced passes to the device in steps of this size.
+/// A large write that is about to be synced starts its write-back in steps of this size.
 const WRITE_BACK_BYTES: u64 = 1 << 20;
 
 /// Source buffer for zero-filling, repeated within one call.
@@ -27,7 +27,7 @@ const ZERO_PARTS_PER_CALL: u64 = 16;
 
 const MAPPED_AHEAD_BYTES_MIN: usize = 256 << 10;
 
-/// How much is read into the page cache with one call.
+/// The most bytes that one call reads into the page cache.
 const READ_IN_BYTES: usize = 256 << 10;
 
 pub(super) struct RealFile {
@@ -35,12 +35,13 @@ pub(super) struct RealFile {
     /// For error and SIGBUS messages.
     path: PathBuf,
     length: AtomicU64,
-    /// May reach past the file's end, which no slice does; replaced when a slice needs more.
+    /// The current mapping, replaced when a slice needs a longer one. It may extend past the file's end, but no slice
+    /// does.
     mapping: Mutex<Option<Arc<Mapping>>>,
     /// See [`DiskFile::take_cache_miss`]. Set before the read, so that any thread that finds the pages cached also sees
     /// the flag.
     has_missed_cache: AtomicBool,
-    /// Also held by every mapping.
+    /// Counts the file as open. Every mapping holds it too.
     open: Arc<OpenFile>,
     /// Locked during a sync; stores the first failure. The kernel reports a write-back error once per open file, so a
     /// concurrent or later sync would otherwise succeed.
@@ -61,7 +62,7 @@ impl RealFile {
             path,
             length: AtomicU64::new(length),
             mapping: Mutex::new(None),
-            // Earlier handles may have read anything in.
+            // Earlier handles may have reloaded any part of an existing file from the disk.
             has_missed_cache: AtomicBool::new(length > 0),
             open: Arc::new(open),
             failed_sync: Mutex::new(None),
@@ -76,7 +77,7 @@ impl RealFile {
         }
         let mut length = as_usize(self.length())?.max(end);
         if mapping.is_some() {
-            // The file grows, and a consumer at its end would have it mapped again for every batch.
+            // The file is growing. Map ahead, or a consumer at its end would need a new mapping for every batch.
             length = length.saturating_add(length.max(MAPPED_AHEAD_BYTES_MIN));
         }
         let grown = Arc::new(Mapping::new(&self.file, length, &self.path, &self.open)?);
@@ -84,7 +85,7 @@ impl RealFile {
         Ok(grown)
     }
 
-    /// Reads a range into the page cache. Unlike a page fault or an advice, a read reports a bad sector on every
+    /// Reads a range into the page cache. Unlike a page fault or `madvise`, a read reports a bad sector on every
     /// kernel.
     fn read_in(&self, range: Range<usize>) -> io::Result<()> {
         let mut buffer = vec![0; range.len().min(READ_IN_BYTES)];
@@ -307,7 +308,7 @@ impl StoredIoError {
     }
 }
 
-/// Writes all of the parts: loops over short writes, interruptions and the limit of parts per call.
+/// Writes all parts, looping over short writes, interruptions and the limit on parts per call.
 fn write_all_parts(file: &File, position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
     let mut position = position;
     let mut left = parts;

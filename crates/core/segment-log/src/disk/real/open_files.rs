@@ -9,7 +9,7 @@ use parking_lot::{Mutex, RwLock};
 
 #[derive(Default)]
 pub(super) struct OpenFiles {
-    /// Handles and their maps, for each inode.
+    /// The number of open handles of each inode. A handle counts until its mappings are dropped too.
     counts: Mutex<HashMap<u64, usize>>,
     /// Read-locked while a file is being opened and not yet counted.
     opening: RwLock<()>,

@@ -24,7 +24,7 @@ enum ContentChange {
 pub(super) struct Content {
     /// The bytes that reads return, including unsynced writes.
     cached: Vec<u8>,
-    /// What is certain to survive a power cut.
+    /// The bytes that are certain to survive a power cut.
     durable: Vec<u8>,
     /// Changes since the last sync, in order.
     unsynced: Vec<ContentChange>,
@@ -35,7 +35,7 @@ impl Content {
         self.cached.len() as u64
     }
 
-    /// `UnexpectedEof` past the length.
+    /// Reads the cached bytes. Fails with `UnexpectedEof` past the length.
     pub(super) fn read(&self, range: Range<u64>) -> io::Result<&[u8]> {
         index_range(range)
             .and_then(|range| self.cached.get(range))
@@ -102,7 +102,7 @@ impl Content {
                     0 => put(&mut self.durable, position, &bytes),
                     1 => {}
                     2 => tear(&mut self.durable, position, &bytes, chance),
-                    // The new length reached the journal, the data did not: zeros.
+                    // The new length reached the filesystem's journal but the data did not, so the file grows by zeros.
                     _ => {
                         let end = position + bytes.len() as u64;
                         let length = end.max(self.durable.len() as u64);
@@ -167,13 +167,13 @@ impl Content {
         true
     }
 
-    /// What is certain to survive a power cut.
+    /// The bytes that are certain to survive a power cut.
     pub(super) fn durable(&self) -> &[u8] {
         &self.durable
     }
 }
 
-/// Each sector of the write survives or not.
+/// Simulates a torn write: each of its sectors independently survives or is lost.
 fn tear(durable: &mut Vec<u8>, position: u64, bytes: &[u8], chance: &mut DiskRng) {
     let mut position = position;
     let mut left = bytes;
@@ -200,7 +200,7 @@ fn put_zeros(to: &mut Vec<u8>, range: Range<u64>) {
     }
 }
 
-/// Writes into a vector as into a file: it grows, a gap is zeros.
+/// Writes into a vector as into a file: the vector grows as needed, and a gap is filled with zeros.
 fn put(to: &mut Vec<u8>, position: u64, bytes: &[u8]) {
     let end = position + bytes.len() as u64;
     if end > to.len() as u64 {

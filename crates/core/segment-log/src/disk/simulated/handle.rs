@@ -1,4 +1,4 @@
-//! One open file of the simulated disk.
+//! An open file of the simulated disk.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;

@@ -106,7 +106,8 @@ impl DirectoryTree {
         }
     }
 
-    /// The node at a path. `NotFound`, `NotADirectory` for a file on the way, `InvalidInput`.
+    /// The node at a path. Fails with `NotFound`, with `NotADirectory` if an ancestor is a file, or with
+    /// `InvalidInput`.
     pub(super) fn find(&self, path: &Path) -> io::Result<NodeId> {
         let mut node = ROOT;
         for name in inner_path::components(path)? {
@@ -166,7 +167,7 @@ impl DirectoryTree {
         }
     }
 
-    /// Gives a new node a name. `AlreadyExists`.
+    /// Adds a new node under a name. Fails with `AlreadyExists` if the name is taken.
     pub(super) fn link(&mut self, location: EntryLocation, node: Inode) -> io::Result<NodeId> {
         if self.at(&location).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
@@ -190,7 +191,7 @@ impl DirectoryTree {
         Ok(())
     }
 
-    /// A file at `to` is replaced.
+    /// Moves a directory entry, replacing any file at `to`.
     pub(super) fn rename(&mut self, from: EntryLocation, to: EntryLocation) -> io::Result<()> {
         let node = self.at(&from).ok_or(ErrorKind::NotFound)?;
         if from == to {
@@ -239,7 +240,7 @@ impl DirectoryTree {
         self.unsynced.iter().any(|change| change.touches(directory))
     }
 
-    /// A power cut: each unsynced change of names survives or not, and so do the files' bytes.
+    /// Simulates a power cut: each unsynced directory change and each unsynced write independently survives or not.
     pub(super) fn lose_power(&mut self, chance: &mut DiskRng) {
         for change in std::mem::take(&mut self.unsynced) {
             if chance.coin() {

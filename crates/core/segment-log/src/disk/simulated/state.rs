@@ -15,7 +15,7 @@ pub(super) struct SimulatedDiskState {
     pub(super) chance: DiskRng,
     /// Incremented by every crash and kill; handles of earlier epochs fail.
     pub(super) epoch: u64,
-    /// Incremented by every crash; only synced data survives it.
+    /// Incremented by every crash, but not by a kill. It identifies the simulated page cache.
     pub(super) boot: u64,
     /// Mutating operations so far, failed ones included.
     pub(super) operations: u64,
@@ -28,7 +28,7 @@ pub(super) struct SimulatedDiskState {
     pub(super) operations_left: Option<u64>,
     /// The upcoming calls that fail with `EMFILE`.
     pub(super) without_handle: Range<u64>,
-    /// The operation chosen as the crash point has started.
+    /// Whether the operation chosen as the crash point has started.
     pub(super) is_dying: bool,
 }
 
@@ -60,7 +60,7 @@ impl SimulatedDiskState {
         }
     }
 
-    /// `EIO` for a handle of an earlier epoch, and after the scripted last operation.
+    /// Fails with `EIO` for a handle of an earlier epoch, and for any call after the crash point.
     pub(super) fn check_alive(&self, epoch: u64) -> io::Result<()> {
         if epoch == self.epoch && !self.is_dying {
             Ok(())
@@ -90,7 +90,7 @@ impl SimulatedDiskState {
         }
         self.is_dying = true;
         if self.chance.coin() {
-            // Whether it worked stays unknown to the caller.
+            // The caller must not learn whether the operation took effect.
             let _ = act(self);
         }
         Err(Errno::IO.into())

@@ -10,9 +10,9 @@ use crate::disk::DiskFile;
 use crate::error::OpenLogError;
 use crate::segment::{ActiveSegment, SegmentFile};
 
-/// How much is read and rewritten at once, in bytes.
+/// The most bytes that are read and rewritten at once.
 const STEP_BYTES: u64 = 1 << 20;
-/// How far after the last batch a torn write is looked for, in bytes.
+/// How many bytes after the last batch are searched for the remains of a torn write.
 const LOOK_AHEAD_BYTES: u64 = 64 << 10;
 
 /// The active segment and its file.
@@ -33,7 +33,7 @@ impl Recovery<'_> {
             noted_position,
         } = scanned;
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
-        // Also applies to damage among purged entries: later entries may be needed.
+        // Ending below the recorded end is damage even among purged entries, because later entries may be needed.
         if facts.end_index < noted {
             let reason = bad.unwrap_or_else(|| "zeros where a batch should be".to_owned());
             let file = facts.name.log_file();
