@@ -42,7 +42,8 @@ impl AddressBook {
     /// Replaces all registrations. The broker calls this whenever they change in the metadata.
     pub fn register(&self, brokers: impl IntoIterator<Item = RegisteredBroker>) {
         let mut entries = self.entries.write();
-        let (mut registered, mut replicas) = (BTreeMap::new(), HashMap::new());
+        let mut registered = BTreeMap::new();
+        let mut replicas = HashMap::new();
         for broker in brokers {
             registered.insert(broker.broker, broker.peer_address);
             replicas.insert(broker.replica, broker.broker);

@@ -170,7 +170,8 @@ async fn reach(brokers: &dyn ThreeBrokers, from: u32, to: u64, group: u16) {
 }
 
 async fn requests_arrive_in_order_and_are_answered(brokers: &dyn ThreeBrokers) {
-    let (echo, other) = (RecordingInbox::echo(), RecordingInbox::echo());
+    let echo = RecordingInbox::echo();
+    let other = RecordingInbox::echo();
     let _to_1 = register(brokers, 1, 1, &echo);
     let _to_2 = register(brokers, 2, 1, &other);
     reach(brokers, 0, 1, 1).await;
@@ -326,7 +327,8 @@ async fn entries_arrive_unchanged(brokers: &dyn ThreeBrokers) {
 async fn a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(
     brokers: &dyn ThreeBrokers,
 ) {
-    let (first, second) = (RecordingInbox::echo(), RecordingInbox::echo());
+    let first = RecordingInbox::echo();
+    let second = RecordingInbox::echo();
     let old = register(brokers, 1, 6, &first);
     let new = register(brokers, 1, 6, &second);
     // Dropping a replaced registration has no effect.
@@ -344,7 +346,8 @@ async fn a_registration_ends_when_it_is_dropped_and_is_replaced_by_a_later_one(
 async fn a_group_that_answers_nothing_holds_back_no_other_and_takes_bounded_memory(
     brokers: &dyn ThreeBrokers,
 ) {
-    let (silent, echo) = (RecordingInbox::silent(), RecordingInbox::echo());
+    let silent = RecordingInbox::silent();
+    let echo = RecordingInbox::echo();
     let _hung = register(brokers, 1, 7, &silent);
     let _other = register(brokers, 1, 8, &echo);
     let _elsewhere = register(brokers, 2, 8, &echo);

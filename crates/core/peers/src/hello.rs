@@ -79,7 +79,8 @@ impl Hello {
 
     /// Checks that two brokers are compatible. The check is symmetric; an error names both brokers and the remedy.
     pub(crate) fn check_compatible(&self, peer: &Self) -> Result<(), String> {
-        let (a, b) = (self.name(), peer.name());
+        let a = self.name();
+        let b = peer.name();
         if self.protocol != peer.protocol {
             return Err(format!(
                 "{a} speaks version {} of the protocol between brokers, {b} version {}; run the same version on both",

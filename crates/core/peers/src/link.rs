@@ -82,7 +82,8 @@ impl LinkFailureLog {
             {
                 self.logged.clear();
             }
-            (self.stream_ended, self.has_attempt_failed) = (Some(now), false);
+            self.stream_ended = Some(now);
+            self.has_attempt_failed = false;
         } else if let Some(ended) = self.stream_ended {
             let is_first = !std::mem::replace(&mut self.has_attempt_failed, true);
             if is_first || now - ended < STOPPING_MAX {
@@ -357,7 +358,8 @@ mod tests {
 
     #[test]
     fn dropped_connections_are_logged_only_if_they_outlast_a_stop() {
-        let (mut log, now) = (LinkFailureLog::default(), Instant::now());
+        let mut log = LinkFailureLog::default();
+        let now = Instant::now();
         assert!(log.admits("refused", false, now));
         assert!(log.admits("closed", true, now));
         assert!(!log.admits("dropped: another key?", false, now));

@@ -442,7 +442,8 @@ impl PeerContext {
 
 /// Maintains a link to every broker in the address book, and wakes disconnected links when an address changes.
 async fn follow_book(shared: Arc<PeerContext>) {
-    let (mut changes, mut stopped) = (shared.book.watch(), shared.stop.subscribe());
+    let mut changes = shared.book.watch();
+    let mut stopped = shared.stop.subscribe();
     loop {
         for broker in shared.book.brokers() {
             if broker != shared.settings.broker {

@@ -82,7 +82,8 @@ impl PeerQueue {
     ) -> (u64, Option<oneshot::Receiver<()>>) {
         let number = self.next;
         self.next += 1;
-        let (group, kind) = (request.group, request.kind);
+        let group = request.group;
+        let kind = request.kind;
         let is_urgent = kind.is_urgent();
         let item = Item {
             to,
@@ -189,7 +190,8 @@ impl PeerQueue {
             return;
         };
         self.release(item.group, item.bytes);
-        let (to, group) = (item.to, item.group);
+        let to = item.to;
+        let group = item.group;
         let result = match answer {
             WireOutcome::Reply(reply) => Ok(reply),
             WireOutcome::Refused(reason) => Err(PeerCallError::Refused { to, reason }),
@@ -221,7 +223,8 @@ impl PeerQueue {
     /// Fails all requests after the connection is lost.
     pub(crate) fn fail(&mut self, reason: &Arc<str>) {
         for (_, item) in self.items.drain() {
-            let (to, reason) = (item.to, reason.clone());
+            let to = item.to;
+            let reason = reason.clone();
             let error = if item.request.is_some() {
                 PeerCallError::Unreachable { to, reason }
             } else {

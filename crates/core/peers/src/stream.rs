@@ -123,7 +123,8 @@ fn next_gossip(table: &LeaderTable, peer: BrokerId) -> Vec<PeerFrame> {
     let Some(update) = table.next_for(peer, LEADERS_PER_FRAME) else {
         return Vec::new();
     };
-    let (begins, leaders) = (update.begins, update.leaders);
+    let begins = update.begins;
+    let leaders = update.leaders;
     let leaders = (begins || !leaders.is_empty()).then_some(PeerFrame::Leaders { begins, leaders });
     let load = update.numbers.map(PeerFrame::Numbers);
     leaders.into_iter().chain(load).collect()

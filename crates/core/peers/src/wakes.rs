@@ -80,7 +80,9 @@ fn begin() -> bool {
     DEFERRED.with_borrow_mut(|all| {
         let is_first = all.tasks.is_none();
         if is_first {
-            (all.tasks, all.threads, all.bytes) = (Some(Vec::new()), Some(Vec::new()), 0);
+            all.tasks = Some(Vec::new());
+            all.threads = Some(Vec::new());
+            all.bytes = 0;
         }
         is_first
     })
@@ -130,10 +132,8 @@ mod tests {
     #[test]
     fn a_task_waits_for_the_outermost_poll_a_large_batch_or_many_small_ones() {
         let count = Arc::<CountingWaker>::default();
-        let (defer, woken) = (
-            || defers_task(|| count.clone().into()),
-            || count.0.load(Ordering::Relaxed),
-        );
+        let defer = || defers_task(|| count.clone().into());
+        let woken = || count.0.load(Ordering::Relaxed);
         deferring(|| {
             deferring(|| assert!(defer()));
             count_work(SMALL_BYTES_MAX);

@@ -153,7 +153,8 @@ impl AppendJournal {
         let appended = files.append(Some((disk, budget)), |frame| {
             for write in writes {
                 let batches = write.batches.iter().copied();
-                let (segment, position) = (write.segment, write.position);
+                let segment = write.segment;
+                let position = write.position;
                 frame.batches(&write.log.path, segment, write.end, position, batches);
             }
         });
@@ -319,7 +320,8 @@ impl AppendJournal {
     /// Durably moves the covered position out of the oldest file before that file is deleted. Otherwise the next start
     /// would report the file as missing.
     fn uncover(&self, oldest: &StoredJournal) -> Result<(), JournalError> {
-        let (noted, end) = (&self.segments.noted, oldest.at(u64::MAX));
+        let noted = &self.segments.noted;
+        let end = oldest.at(u64::MAX);
         let mut files = self.files.lock();
         files.freed_below = Some(end);
         if noted.covered().is_some_and(|covered| covered < end) {

@@ -136,7 +136,9 @@ impl LogDirectory {
         }
         let has_threads = settings.sync_threads > 0;
         if has_threads {
-            let (noting, deleting, freeing) = (shared.clone(), shared.clone(), shared.clone());
+            let noting = shared.clone();
+            let deleting = shared.clone();
+            let freeing = shared.clone();
             threads.push(spawn("log-note".to_owned(), move || {
                 noting.run_end_recorder()
             })?);

@@ -117,7 +117,8 @@ impl Dump {
         })?;
         let footer = SettledFooter::decode(&self.read_at(place.clone())?)
             .map_err(|error| self.damaged(format!("its footer: {error}")))?;
-        (self.length, self.blocks) = (place.start, footer.blocks.into());
+        self.length = place.start;
+        self.blocks = footer.blocks.into();
         Ok(())
     }
 
@@ -168,10 +169,8 @@ impl Dump {
         }
         let end = self.position + batch.total_bytes() as u64;
         self.blocks.front().filter(|it| it.bytes.end <= end)?;
-        let (block, crc) = (
-            self.blocks.pop_front()?,
-            std::mem::take(&mut self.block_crc).finalize(),
-        );
+        let block = self.blocks.pop_front()?;
+        let crc = std::mem::take(&mut self.block_crc).finalize();
         (crc != block.crc).then(|| {
             format!(
                 "the block from byte {} on has a wrong checksum",

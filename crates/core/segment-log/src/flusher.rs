@@ -200,7 +200,8 @@ impl FlushQueue {
         loop {
             let is_turn = !state.was_group_flush || state.dirty.is_empty();
             if is_turn && !state.is_gathering && !state.small_writes.is_empty() {
-                (state.is_gathering, state.was_group_flush) = (true, true);
+                state.is_gathering = true;
+                state.was_group_flush = true;
                 return Some(SyncWork::GroupFlush(std::mem::take(
                     &mut state.small_writes,
                 )));

@@ -226,7 +226,9 @@ impl KeyedJournal {
             match rewrite(&*self.disk, &self.path, &writer.latest) {
                 Ok((file, end)) => {
                     // The old file is unlinked and must not receive further frames, even if the next step fails.
-                    (writer.file, writer.end, writer.is_new) = (file, end, true);
+                    writer.file = file;
+                    writer.end = end;
+                    writer.is_new = true;
                     self.sync_name(writer)?;
                     // Preallocate only now: on a nearly full disk, the space comes from the old file's freed blocks.
                     reserve_ahead(&*writer.file, end);
@@ -364,7 +366,8 @@ pub(crate) fn correct_flipped_bits(bytes: &mut [u8]) -> Vec<usize> {
         };
         decode_records(payload).is_some_and(|records| records.iter().all(fits))
     };
-    let (mut at, mut corrected) = (0, Vec::new());
+    let mut at = 0;
+    let mut corrected = Vec::new();
     while let Some(rest) = bytes.get_mut(at..) {
         if let Some((_, length)) = small_file::first_frame(MAGIC, rest) {
             at += length;
@@ -379,7 +382,8 @@ pub(crate) fn correct_flipped_bits(bytes: &mut [u8]) -> Vec<usize> {
 
 /// The latest values in all valid frames, also in those after damage.
 pub(crate) fn values_around_damage(bytes: &[u8]) -> Values {
-    let (mut at, mut latest) = (0, Values::new());
+    let mut at = 0;
+    let mut latest = Values::new();
     while let Some(rest) = bytes.get(at..) {
         let frame = rest.starts_with(&MAGIC).then(|| valid_frame(rest));
         let (records, length) = frame.flatten().unwrap_or((Values::new(), 1));

@@ -71,7 +71,8 @@ pub struct FileFault {
 impl FileFault {
     /// A fault of this file.
     pub fn new(file: impl Into<PathBuf>, reason: impl Into<String>) -> Self {
-        let (file, reason) = (file.into(), reason.into());
+        let file = file.into();
+        let reason = reason.into();
         Self { file, reason }
     }
 }
@@ -175,7 +176,8 @@ impl SalvageDirectory {
                 format!("{reason} byte {}", flaw.byte),
             ))
         });
-        let (append_faults, hides_entries) = (append_faults.collect(), replay.hides_entries());
+        let append_faults = append_faults.collect();
+        let hides_entries = replay.hides_entries();
         let shared = |(file, patches)| (file, Arc::new(patches));
         Ok(Self {
             appends: old.into_iter().chain(current).map(|it| it.path).collect(),

@@ -66,7 +66,8 @@ pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], SmallFileErr
         });
     };
     let [m0, m1, m2, m3, l0, l1, l2, l3, c0, c1, c2, c3] = *head;
-    let (found, length) = ([m0, m1, m2, m3], [l0, l1, l2, l3]);
+    let found = [m0, m1, m2, m3];
+    let length = [l0, l1, l2, l3];
     if found != magic {
         return Err(SmallFileError::WrongMagic {
             expected: magic,

@@ -268,7 +268,8 @@ impl SpaceBudget {
 
     /// Keeps enough space free to clean the log's largest file of this kind, whose size is `bytes`.
     pub(crate) fn keep_for_cleaner(&self, log: &Path, kind: CleanedFile, bytes: u64) {
-        let (mut state, mut old) = (self.state.lock(), 0);
+        let mut state = self.state.lock();
+        let mut old = 0;
         if bytes >= LARGE_STATE_BYTES || state.accounts.contains_key(log) {
             state.change(log, |it| {
                 old = std::mem::replace(&mut it.cleaned_bytes[kind as usize], bytes)

@@ -165,7 +165,9 @@ impl Inbound {
         let turn = self.turn.get_or_insert_with(|| shared.fences.begin(broker));
         // Delivering under the fence's lock orders this message before all messages of a newer stream.
         let mut deliver = Ok(());
-        let (hello, replies, link) = (&mut self.hello, &self.replies, &self.link);
+        let hello = &mut self.hello;
+        let replies = &self.replies;
+        let link = &self.link;
         let is_current = turn.deliver(|| {
             deliver = take(&shared, hello, replies, link, message);
         });
@@ -244,7 +246,8 @@ fn deliver(
     number: u64,
     request: PeerRequest,
 ) {
-    let (kind, bytes) = (request.kind, request.payload_bytes());
+    let kind = request.kind;
+    let bytes = request.payload_bytes();
     let slot = || match kind {
         _ if kind.is_gathered() => replies.heartbeat_slot(number, bytes),
         RequestKind::Service | RequestKind::UrgentService => replies.bulk_slot(number, bytes),

@@ -50,7 +50,8 @@ pub(crate) fn serve(
     listener: TcpListener,
     cores: &[Handle],
 ) -> Vec<JoinHandle<()>> {
-    let (mut tasks, mut queues) = (Vec::new(), Vec::new());
+    let mut tasks = Vec::new();
+    let mut queues = Vec::new();
     for core in cores {
         let (queue, accepted) = mpsc::channel(ACCEPT_QUEUE_MAX);
         let serving = serve_core(shared.clone(), accepted, shared.stop.subscribe());

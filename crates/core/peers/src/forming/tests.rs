@@ -163,7 +163,8 @@ impl World {
 
     fn send_status(&mut self, from: u32, to: Option<u32>, round: Option<PromiseRound>) {
         let broker = &self.brokers[from as usize];
-        let (disk, kept) = (broker.disk, pack(broker.kept));
+        let disk = broker.disk;
+        let kept = pack(broker.kept);
         for to in 0..self.brokers.len() as u32 {
             if to != from {
                 self.flying.insert(Flying::View {

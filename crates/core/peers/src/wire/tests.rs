@@ -138,7 +138,8 @@ fn written(messages: Vec<PeerFrame>) -> Bytes {
 fn every_message_reads_back_wherever_the_stream_is_cut() {
     let stream = written(messages());
     for part in [1, 2, 3, 5, 7, 1_000, 5_000, stream.len()] {
-        let (mut parser, mut found) = (MessageParser::new(LIMIT), Vec::new());
+        let mut parser = MessageParser::new(LIMIT);
+        let mut found = Vec::new();
         for part in stream.chunks(part) {
             parser.feed(Bytes::copy_from_slice(part));
             while let Some(frame) = parser.take().unwrap() {
@@ -222,7 +223,8 @@ fn frames_have_the_bytes_that_earlier_versions_wrote() {
     let mut frames = messages();
     for frame in &mut frames {
         if let PeerFrame::Numbers(load) = frame {
-            (load.headroom, load.is_queue_memory_full) = (None, false);
+            load.headroom = None;
+            load.is_queue_memory_full = false;
         }
     }
     assert_eq!(crc32fast::hash(&written(frames)), 0x1db3_6635);

@@ -229,7 +229,8 @@ async fn a_stream_at_its_limit_of_replies_ends_with_its_connection() {
         broker.settings.limits.forget_after = Duration::from_millis(200);
     }
     all[0].is_member(CLUSTER);
-    let (known, stranger) = (all[0].start(), all[1].start());
+    let known = all[0].start();
+    let stranger = all[1].start();
     let silent = Arc::<Silent>::default();
     let _registration = known.network.register(GroupId::METADATA, silent.clone());
     connected(&[&known, &stranger]).await;

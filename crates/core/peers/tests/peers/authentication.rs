@@ -64,12 +64,14 @@ async fn brokers_with_one_key_form_a_closed_cluster_and_call_each_other() {
     let mut brokers = brokers(2);
     give(&new_key(), &mut brokers);
     (brokers.iter()).for_each(|broker| broker.settings.tls.set_closed(true));
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     let formed = tokio::join!(first.form(&brokers[0]), second.form(&brokers[1]));
     assert_eq!(formed.0.unwrap().cluster, formed.1.unwrap().cluster);
     join_all([first.stop(), second.stop()]).await;
 
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     let _registration = second.network.register(GroupId::METADATA, Arc::new(Echo));
     authenticated(&first, &second).await;
     let answer = call(&first, 1, RequestKind::Append).await;
@@ -82,7 +84,9 @@ async fn a_broker_without_the_key_is_connected_only_while_the_cluster_is_open() 
     let mut brokers = members(3);
     give(&new_key(), &mut brokers[..2]);
     let running: Vec<_> = brokers.iter_mut().map(Broker::start).collect();
-    let (first, second, keyless) = (&running[0], &running[1], &running[2]);
+    let first = &running[0];
+    let second = &running[1];
+    let keyless = &running[2];
     connected(&[first, second, keyless]).await;
     authenticated(first, second).await;
     assert!(!is_authenticated(first, 2) && !is_authenticated(keyless, 0));
@@ -118,7 +122,8 @@ async fn an_unregistered_broker_refuses_plaintext_while_a_peer_reports_a_closed_
     let [registered, unregistered] = [0, 1].map(|at: usize| brokers[at].settings.tls.clone());
     let is_reported = |tls: &BrokerTls| tls.closed_knowledge().borrow().is_reported;
     registered.set_closed(true);
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     authenticated(&first, &second).await;
     assert!(is_reported(&unregistered));
     let keyless = brokers[2].start();
@@ -137,10 +142,12 @@ async fn an_unregistered_broker_refuses_plaintext_while_a_peer_reports_a_closed_
 #[tokio::test]
 async fn plain_streams_are_replaced_once_a_wrong_key_is_corrected() {
     let mut brokers = members(2);
-    let (key, wrong) = (new_key(), new_key());
+    let key = new_key();
+    let wrong = new_key();
     give(&key, &mut brokers[..1]);
     give(&wrong, &mut brokers[1..]);
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     connected(&[&first, &second]).await;
     assert!(!is_authenticated(&first, 1) && !is_authenticated(&second, 0));
     fs::copy(key.path(), wrong.path()).unwrap();
@@ -155,7 +162,8 @@ async fn a_closed_cluster_refuses_a_broker_with_another_key() {
     give(&new_key(), &mut brokers[..1]);
     give(&new_key(), &mut brokers[1..]);
     brokers[0].settings.tls.set_closed(true);
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     reports(&first, "has another cluster key").await;
     reports(&second, "has another cluster key").await;
     assert!(first.network.peers().is_empty());
@@ -169,7 +177,8 @@ async fn a_hello_must_name_the_broker_of_its_certificate() {
     give(&key, &mut brokers);
     brokers[1].settings.tls = tls_of(7, &key);
     (brokers.iter()).for_each(|broker| broker.settings.tls.set_closed(true));
-    let (first, second) = (brokers[0].start(), brokers[1].start());
+    let first = brokers[0].start();
+    let second = brokers[1].start();
     let reason = "broker 1 connects with the certificate of broker 7";
     reports(&first, reason).await;
     reports(&second, &format!("has refused this broker: {reason}")).await;

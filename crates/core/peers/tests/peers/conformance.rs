@@ -89,7 +89,8 @@ impl Peers for InProcess {
             let reason = "it is stopped".into();
             return ready(Err(PeerCallError::Unreachable { to, reason })).boxed();
         };
-        let (group, me) = (request.group, self.me);
+        let group = request.group;
+        let me = self.me;
         let room = {
             let mut all = self.room.lock().unwrap();
             let new = || Arc::new(Semaphore::new(QUEUE_BYTES_MAX / 1024 / 2));

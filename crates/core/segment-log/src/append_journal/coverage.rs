@@ -60,7 +60,8 @@ pub(crate) enum JournalFlawKind {
 
 impl JournalFlaw {
     pub(super) fn log(&self) {
-        let (file, byte) = (self.file.display(), self.byte);
+        let file = self.file.display();
+        let byte = self.byte;
         match self.kind {
             JournalFlawKind::TornTail => {
                 tracing::warn!(%file, byte, "cut a torn tail off the append journal");

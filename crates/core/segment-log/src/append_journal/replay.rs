@@ -111,7 +111,8 @@ impl<'a> JournalReplay<'a> {
         let missing = covered.map(|covered| files::name(covered.run, covered.frames_before));
         if let Some(file) = missing.filter(|name| journal.iter().all(|it| it.path != *name)) {
             replay.last_damage = Some((journal.len(), 0));
-            let (byte, kind) = (0, JournalFlawKind::Uncovered);
+            let byte = 0;
+            let kind = JournalFlawKind::Uncovered;
             replay.flaws.push(JournalFlaw { file, byte, kind });
         }
         Ok(replay)

@@ -31,7 +31,8 @@ fn batch(value: &[u8]) -> Batch {
 /// positions.
 fn file(batches: &[Batch]) -> (Vec<u8>, Vec<usize>) {
     let mut frame = FrameWriter::default();
-    let (mut bytes, mut ends) = (Vec::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut ends = Vec::new();
     for number in 0..3 {
         frame.begin(MARK);
         match number {

@@ -226,7 +226,8 @@ pub fn a_cut_is_a_cut(disk: &dyn Disk) -> io::Result<()> {
 
 /// A renamed file replaces the target, a renamed directory keeps its contents, and the old name no longer exists.
 pub fn a_rename_replaces(disk: &dyn Disk) -> io::Result<()> {
-    let (from, to) = (Path::new("from"), Path::new("d/to"));
+    let from = Path::new("from");
+    let to = Path::new("d/to");
     refused(disk.rename(from, Path::new("to")), ErrorKind::NotFound);
     disk.create_directory(Path::new("d"))?;
     write(&*disk.create(from)?, 0, b"new")?;

@@ -124,7 +124,8 @@ pub(super) fn start_write_back(file: &File, range: Range<u64>) {
     #[cfg(target_os = "linux")]
     // SAFETY: the descriptor is open, and no memory is passed.
     unsafe {
-        let (start, bytes) = (range.start as _, (range.end - range.start) as _);
+        let start = range.start as _;
+        let bytes = (range.end - range.start) as _;
         libc::sync_file_range(
             std::os::fd::AsRawFd::as_raw_fd(file),
             start,

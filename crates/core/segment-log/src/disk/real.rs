@@ -153,7 +153,8 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let (from, to) = (self.inside(from)?, self.inside(to)?);
+        let from = self.inside(from)?;
+        let to = self.inside(to)?;
         self.durable_directories.lock().clear();
         fs::rename(from, to)
     }

@@ -121,7 +121,8 @@ impl SimulatedDisk {
     /// Clears all pending faults and the capacity limit. Past failures keep their effects.
     pub fn heal(&self) {
         let mut state = self.state.lock();
-        (state.capacity, state.hides_free_bytes) = (None, false);
+        state.capacity = None;
+        state.hides_free_bytes = false;
         state.failing_syncs.clear();
         state.operations_left = None;
         state.without_handle = 0..0;

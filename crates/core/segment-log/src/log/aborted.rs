@@ -49,7 +49,8 @@ impl Log {
         offsets: &Range<Offset>,
     ) -> Result<(Vec<AbortedRange>, Vec<LocatedSegment>), ReadFromError> {
         let state = self.inner.state.lock();
-        let (wanted, log_start) = (offsets.start, state.offset_after_start());
+        let wanted = offsets.start;
+        let log_start = state.offset_after_start();
         if wanted < log_start {
             return Err(ReadFromError::BelowLogStart { wanted, log_start });
         }

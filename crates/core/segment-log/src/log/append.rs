@@ -148,7 +148,9 @@ fn check(
             first: first_index,
         });
     }
-    let (mut index, mut offset, mut least) = (first_index, state.end.offset, state.last_term());
+    let mut index = first_index;
+    let mut offset = state.end.offset;
+    let mut least = state.last_term();
     for batch in batches {
         let header = batch.header();
         let found = header.base_offset();
@@ -188,7 +190,10 @@ fn begin_at(state: &mut LogMemoryState, index: LogIndex) {
         index,
         offset: state.end.offset,
     };
-    (state.first, state.end, state.written, state.durable) = (end, end, end, end);
+    state.first = end;
+    state.end = end;
+    state.written = end;
+    state.durable = end;
     state.tail.restart(index);
 }
 
@@ -240,7 +245,8 @@ impl LogInner {
     fn roll_for(&self, state: &mut LogMemoryState, bytes: u64) {
         let before = state.active.as_ref().map_or(0, |active| active.facts.bytes);
         let after = before + bytes;
-        let (budget, is_compacted) = (&self.shared.budget, state.settings.is_compacted);
+        let budget = &self.shared.budget;
+        let is_compacted = state.settings.is_compacted;
         let is_checked = after / SMALL_SEGMENT_BYTES > before / SMALL_SEGMENT_BYTES;
         if is_checked && is_compacted {
             self.keep_for_cleaner(state, after);

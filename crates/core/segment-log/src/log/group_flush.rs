@@ -31,7 +31,9 @@ pub(crate) fn flush_group(
     if logs.len() < shared.appends.settings.logs_min {
         return logs;
     }
-    let (mut others, mut written, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut others = Vec::new();
+    let mut written = Vec::new();
+    let mut bytes = 0;
     for log in &logs {
         match log.write_small() {
             Some(round) => {
@@ -130,7 +132,8 @@ impl PendingGroupWrite<'_> {
     }
 
     fn complete(&self) -> Option<EndPosition> {
-        let (end, in_files) = (self.end, false);
+        let end = self.end;
+        let in_files = false;
         self.log.complete(FlushedEnd { end, in_files })
     }
 

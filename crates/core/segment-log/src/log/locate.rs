@@ -70,7 +70,8 @@ impl LocatedSegment {
     }
 
     pub(super) fn io(&self, source: io::Error) -> ReadLogError {
-        let (file, source) = (self.segment.path.clone(), Arc::new(source));
+        let file = self.segment.path.clone();
+        let source = Arc::new(source);
         ReadLogError::Io { file, source }
     }
 

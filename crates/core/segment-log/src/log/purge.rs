@@ -119,8 +119,12 @@ impl LogInner {
         state.terms = Arc::new(TermTable::default());
         state.terms_dirty = false;
         state.last = Some(start.purged);
-        (state.first, state.end, state.written) = (end, end, end);
-        (state.durable, state.synced, state.journaled) = (end, end, end);
+        state.first = end;
+        state.end = end;
+        state.written = end;
+        state.durable = end;
+        state.synced = end;
+        state.journaled = end;
         let mut gone: Vec<_> = state.sealed.drain(..).map(|sealed| sealed.file).collect();
         gone.extend(state.active.take().map(|active| active.file));
         gone

@@ -89,7 +89,8 @@ impl LogMemoryState {
 }
 
 fn headers_in_memory(state: &LogMemoryState, range: &Range<LogIndex>, max: usize) -> Vec<HeaderAt> {
-    let (tail, range) = (&state.tail, state.held(range));
+    let tail = &state.tail;
+    let range = state.held(range);
     if range.start < tail.first() {
         return Vec::new();
     }
@@ -120,7 +121,8 @@ fn entries_in_memory(
     range: &Range<LogIndex>,
     max_bytes: usize,
 ) -> Vec<(LogIndex, Batch)> {
-    let (tail, range) = (&state.tail, state.held(range));
+    let tail = &state.tail;
+    let range = state.held(range);
     let mut found = Vec::new();
     let mut bytes = 0;
     let mut index = range.start;
@@ -149,7 +151,8 @@ impl LogInner {
             return Ok(Vec::new());
         };
         let mut found = Vec::new();
-        let (mut controls, mut payload_bytes) = (Vec::new(), 0);
+        let mut controls = Vec::new();
+        let mut payload_bytes = 0;
         let depth = ScanDepth::Checked(&at.segment.verified);
         let walked = at.walk(&opened, depth, |visited: ScannedBatch| {
             let is_enough = found.len() >= max || payload_bytes >= PAYLOAD_BYTES_MAX;

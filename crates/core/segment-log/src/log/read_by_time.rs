@@ -59,7 +59,8 @@ impl LogInner {
         let mut stopped_at = None;
         let depth = ScanDepth::Checked(&at.segment.verified);
         let walked = at.walk(&opened, depth, |visited| {
-            let (header, end) = (visited.header, visited.header.end_offset());
+            let header = visited.header;
+            let end = visited.header.end_offset();
             let is_it =
                 !header.is_control() && end > offsets.start && header.max_timestamp() >= wanted;
             if is_it || end > offsets.end {

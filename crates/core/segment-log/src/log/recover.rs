@@ -310,7 +310,8 @@ impl<'a> Recovery<'a> {
                     // byte.
                     if facts.bytes != length {
                         let reason = scanned.bad.unwrap_or_else(|| "zeros".to_owned());
-                        let (byte, end) = (facts.bytes, facts.end_index);
+                        let byte = facts.bytes;
+                        let end = facts.end_index;
                         return Err(self.damaged_at(&name.log_file(), byte, reason, end));
                     }
                 } else if facts.end() != next.base() {
@@ -375,7 +376,8 @@ impl<'a> Recovery<'a> {
             true => self.io(error),
             // Name the file with the unreadable sector: a repair might otherwise trust its index.
             false => {
-                let (at, first_missing) = (facts.bytes, facts.end_index);
+                let at = facts.bytes;
+                let first_missing = facts.end_index;
                 self.damaged_at(&name.log_file(), at, error.to_string(), first_missing)
             }
         })?;

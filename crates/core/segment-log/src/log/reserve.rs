@@ -20,7 +20,8 @@ impl Log {
         priority: SpacePriority,
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
-        let (shared, ranks) = (&self.inner.shared, [priority; 2]);
+        let shared = &self.inner.shared;
+        let ranks = [priority; 2];
         (shared.budget).reserve_between(ranks, &*shared.disk, &self.inner.path, bytes)
     }
 
@@ -32,7 +33,8 @@ impl Log {
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
         let next = SpacePriority::ALL.get(priority as usize + 1);
-        let (shared, ranks) = (&self.inner.shared, [priority, *next.unwrap_or(&priority)]);
+        let shared = &self.inner.shared;
+        let ranks = [priority, *next.unwrap_or(&priority)];
         (shared.budget).reserve_between(ranks, &*shared.disk, &self.inner.path, bytes)
     }
 

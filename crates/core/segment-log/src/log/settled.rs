@@ -119,7 +119,8 @@ fn clipped(mut segments: Vec<SegmentInfo>, from: Offset) -> Vec<SegmentInfo> {
     if let Some(first) = segments.first_mut().filter(|it| it.base_offset < from) {
         let share =
             first.end_offset.since(from) as f64 / first.end_offset.since(first.base_offset) as f64;
-        (first.base_offset, first.bytes) = (from, (first.bytes as f64 * share) as u64);
+        first.base_offset = from;
+        first.bytes = (first.bytes as f64 * share) as u64;
     }
     segments
 }

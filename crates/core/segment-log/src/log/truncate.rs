@@ -175,7 +175,8 @@ impl LogInner {
         if walked.at.index < end {
             return Err(at.damage_that_ended(walked));
         }
-        (cut.end, cut.file) = (cut.facts.end(), Some(opened.file));
+        cut.end = cut.facts.end();
+        cut.file = Some(opened.file);
         Ok(cut)
     }
 
@@ -279,7 +280,8 @@ impl LogMemoryState {
             });
         }
         let active = self.active.as_mut()?;
-        (active.facts, active.index) = (cut.facts, cut.index);
+        active.facts = cut.facts;
+        active.index = cut.index;
         active.file.set_written(cut.facts.bytes);
         active.file.verified.lock().forget_from(cut.facts.bytes);
         Some((active.file.clone(), file, cut.facts.bytes))

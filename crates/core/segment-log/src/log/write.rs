@@ -90,7 +90,8 @@ impl LogInner {
             let settings = (is_synced, state.settings.reserve_step_max);
             (staged, terms, settings)
         };
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         let mut outcome = self.finish_cut(writer);
         if let (Ok(()), Some(terms)) = (&outcome, &terms) {
             outcome = self.write_terms(terms);

@@ -239,7 +239,8 @@ impl DamagedSegment {
 impl RebuildContext<'_> {
     /// Checks one copied entry and appends it to the new file, unless the old file's next run already holds it.
     fn take(&self, piece: &mut SurveyedSegment, batch: &Batch) -> Result<CopyOutcome, FillError> {
-        let (name, is_there) = (piece.name, piece.is_there);
+        let name = piece.name;
+        let is_there = piece.is_there;
         let SegmentCondition::Damaged(damaged) = &mut piece.state else {
             return Ok(CopyOutcome::Met);
         };
@@ -265,7 +266,8 @@ impl RebuildContext<'_> {
     fn check(&self, at: EndPosition, batch: &Batch) -> Result<(), FillError> {
         let index = at.index;
         let header = batch.header();
-        let (expected, found) = (self.terms.term_at(index), header.term());
+        let expected = self.terms.term_at(index);
+        let found = header.term();
         if found.is_none() || found != expected {
             return Err(FillError::OtherTerm {
                 index,

@@ -211,7 +211,9 @@ impl RunSearch<'_> {
             nth += 1;
         }
         run.marks.retain(|mark| mark.nth < nth);
-        (run.count, run.end, run.end_offset) = (nth, position, offset);
+        run.count = nth;
+        run.end = position;
+        run.end_offset = offset;
         Ok((nth > 0).then_some(run))
     }
 

@@ -55,7 +55,8 @@ impl LogRepair {
         };
         let mut next = readable.from;
         let mut window = ScanBuffer::default();
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut bytes = 0;
         while next.index < readable.end.min(range.end) {
             let batch = search
                 .batch(&mut window, next.position)

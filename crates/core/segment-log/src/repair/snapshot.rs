@@ -33,7 +33,8 @@ impl LogRepair {
 
     /// Replaces the snapshot durably. Call [`LogRepair::start_after`] or [`LogRepair::start_before`] next. Blocks.
     pub fn write_snapshot(&mut self, bytes: &[u8]) -> Result<(), CheckpointError> {
-        let (shared, path) = (&self.shared, &self.path);
+        let shared = &self.shared;
+        let path = &self.path;
         write_state_file(shared, path, SNAPSHOT_FILE, LogIndex::ZERO, bytes)
     }
 
@@ -56,7 +57,8 @@ impl LogRepair {
         let table = self.longer_table(first, terms);
         let table = table.ok_or(AdoptError::Senseless { first })?;
         let disk = self.shared.disk.clone();
-        let (terms_file, start_file) = (self.path.join(TERM_FILE), self.path.join(START_FILE));
+        let terms_file = self.path.join(TERM_FILE);
+        let start_file = self.path.join(START_FILE);
         // Write the table first: extra terms are harmless, missing ones are not.
         let written = table.write(&*disk, &self.path);
         written.map_err(io_error(&terms_file))?;

@@ -131,7 +131,8 @@ impl LogRepair {
         let terms = TermTable::read(&*disk, &self.path);
         (self.start, self.lost_start) = stored(start).map_err(io_error(&of(START_FILE)))?;
         let (terms, lost_terms) = stored(terms).map_err(io_error(&of(TERM_FILE)))?;
-        (self.terms, self.lost_terms) = (terms.unwrap_or_default(), lost_terms);
+        self.terms = terms.unwrap_or_default();
+        self.lost_terms = lost_terms;
         // The table is durable before the first batch, so without it either nothing was written or it is lost.
         let is_gone = self.lost_terms.is_none() && self.terms.starts().is_empty();
         if is_gone
@@ -253,7 +254,8 @@ impl LogRepair {
         let Some(piece) = self.segments.get(at) else {
             return Ok(());
         };
-        let (name, is_sound) = (piece.name, piece.is_intact());
+        let name = piece.name;
+        let is_sound = piece.is_intact();
         let next = self.segments.get(at + 1).map(|next| next.name.base());
         if is_sound {
             let found = self.inspect(name, next, true)?;

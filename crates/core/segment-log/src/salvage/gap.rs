@@ -115,7 +115,8 @@ pub(super) fn add_marker(
         _ => None,
     }));
     let (at, offset, donor) = gaps.iter().enumerate().rev().find_map(|(at, gap)| {
-        let (offsets, markers) = (&gap.lost.offsets, gap.markers.len() as u64);
+        let offsets = &gap.lost.offsets;
+        let markers = gap.markers.len() as u64;
         let offset = offsets.start.plus(markers);
         if offsets.start < among.start || offset >= among.end.min(offsets.end) {
             return None;

@@ -238,9 +238,11 @@ impl LogSalvage {
 
     /// Replaces all entries with a snapshot as of `last`.
     pub fn reset(&mut self, last: LogId, state: &[u8]) {
-        let (purged, offset) = (last, self.end.offset);
+        let purged = last;
+        let offset = self.end.offset;
         self.start = Some(StoredLogStart { purged, offset });
-        (self.segments, self.end) = (Vec::new(), self.first());
+        self.segments = Vec::new();
+        self.end = self.first();
         self.terms = TermTable::default();
         let framed = encode_state(LogIndex::ZERO, state);
         self.states = BTreeMap::from([(SNAPSHOT_FILE.to_owned(), framed)]);
@@ -283,7 +285,8 @@ impl LogSalvage {
                             offset,
                         });
                     }
-                    (at.index, at.offset) = (at.index.plus(count), end_offset);
+                    at.index = at.index.plus(count);
+                    at.offset = end_offset;
                 };
                 let mut add_batch =
                     |header: &BatchHeader| add(header.term(), 1, header.end_offset());

@@ -189,7 +189,8 @@ impl RewriteManifest {
             let replaced = replace(disk, file, &set_aside.join(file), *has_successor);
             replaced.map_err(SalvageError::at(file))?;
         }
-        let (report, path) = (self.report, set_aside.join(REPORT_FILE));
+        let report = self.report;
+        let path = set_aside.join(REPORT_FILE);
         (disk.create_directory(&set_aside))
             .and_then(|()| replace_file_durably(disk, &path, &report))
             .and_then(|()| remove_file_durably(disk, Path::new(UNFINISHED_FILE)))
@@ -212,7 +213,8 @@ impl RewriteManifest {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let mut fields = PayloadReader(small_file::decode(MAGIC, bytes).ok()?);
-        let (number, length) = (fields.u64()?, usize::try_from(fields.u64()?).ok()?);
+        let number = fields.u64()?;
+        let length = usize::try_from(fields.u64()?).ok()?;
         let (report, mut rest) = fields.0.split_at_checked(length)?;
         let mut files = Vec::new();
         while let Some((has_successor, after)) = rest.split_first() {

@@ -98,7 +98,8 @@ impl<'a> SalvageScan<'a> {
                     end_offset,
                     term,
                 }) if *term == self.term => {
-                    (bytes.end, *end_offset) = (self.position, self.offset);
+                    bytes.end = self.position;
+                    *end_offset = self.offset;
                     *count += 1;
                 }
                 _ => self.pieces.push(SegmentPiece::Run {
@@ -173,7 +174,9 @@ impl<'a> SalvageScan<'a> {
         };
         let gap = LogGap::new(self.offset..header.base_offset(), position - self.position);
         self.pieces.push(SegmentPiece::Gap(gap));
-        (self.position, self.offset, self.index) = (position, header.base_offset(), None);
+        self.position = position;
+        self.offset = header.base_offset();
+        self.index = None;
         Ok(true)
     }
 

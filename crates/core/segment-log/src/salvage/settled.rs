@@ -27,7 +27,8 @@ impl LogSalvage {
         &mut self,
         required: SettledEnd,
     ) -> Result<(Range<Offset>, Vec<Range<Offset>>), SalvageError> {
-        let (file, faults) = (self.path.join(MANIFEST_FILE), self.faults.len());
+        let file = self.path.join(MANIFEST_FILE);
+        let faults = self.faults.len();
         let stored =
             SettledManifest::read(&*self.disk, &self.path).map_err(SalvageError::at(&file))?;
         let mut lost = Vec::new();
@@ -85,7 +86,8 @@ impl LogSalvage {
             }
         }
         found.sort_unstable_by_key(|it| it.first_offset);
-        let (mut manifest, mut id) = (SettledManifest::default(), ids.last().copied().unwrap_or(0));
+        let mut manifest = SettledManifest::default();
+        let mut id = ids.last().copied().unwrap_or(0);
         for next in found.into_iter().map(Some).chain([None]) {
             let end = next.map_or(required, |it| SettledEnd {
                 offset: it.first_offset,
@@ -112,7 +114,8 @@ impl LogSalvage {
         let bytes = self.read_settled(entry.id)?;
         let footer =
             footer_of(&bytes).filter(|it| crc32fast::hash(&it.encode()) == entry.footer_crc);
-        let (mut encoder, mut reason) = (SettledEncoder::new(entry.first_offset), None);
+        let mut encoder = SettledEncoder::new(entry.first_offset);
+        let mut reason = None;
         if footer.is_none() {
             reason = Some("it is missing, cut short, or damaged at its end".to_owned());
             keep_valid(

@@ -98,7 +98,8 @@ impl SegmentSource {
         }
         buffer.resize((end - start) as usize, 0);
         for (at, bytes) in &self.patches.0 {
-            let (from, to) = (start.max(*at), end.min(at + bytes.len() as u64));
+            let from = start.max(*at);
+            let to = end.min(at + bytes.len() as u64);
             if from < to {
                 buffer[(from - start) as usize..(to - start) as usize]
                     .copy_from_slice(&bytes[(from - at) as usize..(to - at) as usize]);

@@ -56,7 +56,8 @@ impl SalvageDirectory {
         let mut log = survey.log;
         if log.end.index < first.index {
             // The segments end below the log start: an interrupted reset has left them.
-            (log.segments, log.end) = (Vec::new(), first);
+            log.segments = Vec::new();
+            log.end = first;
         }
         log.assign_terms();
         Ok(log)
@@ -106,7 +107,8 @@ impl LogSalvage {
                 self.faults.push(FileFault::new(file, reason));
                 let before_segment = first_segment.zip(last_purged).map(|(name, index)| {
                     let term = self.old_terms.term_at(index).unwrap_or(Term::ZERO);
-                    let (purged, offset) = (LogId { term, index }, name.base_offset);
+                    let purged = LogId { term, index };
+                    let offset = name.base_offset;
                     StoredLogStart { purged, offset }
                 });
                 self.start = self.start.or(before_segment);
@@ -171,7 +173,8 @@ impl LogSurvey {
         let recorded = self.log.recorded.filter(|_| !self.is_end_lost);
         let offset_max = next.or(recorded).map(|end| end.offset);
         let mut scan = SalvageScan::new(source, (name, self.term), terms, offset_max);
-        let (mut first_bad, mut is_torn) = (None, false);
+        let mut first_bad = None;
+        let mut is_torn = false;
         loop {
             scan.take_valid().map_err(&io)?;
             if scan.rest() == 0 && scan.position > 0 {
@@ -187,7 +190,9 @@ impl LogSurvey {
                 break;
             }
         }
-        let (has_rest, offset, index) = (scan.rest() > 0, scan.offset, scan.index);
+        let has_rest = scan.rest() > 0;
+        let offset = scan.offset;
+        let index = scan.index;
         let ends_in_garbage = scan.is_at_garbage().map_err(&io)?;
         self.term = scan.term;
         let pieces = scan.pieces;
@@ -296,9 +301,11 @@ fn number_gaps(
     pieces: Vec<SegmentPiece>,
     first: EndPosition,
 ) -> Vec<SegmentPiece> {
-    let (mut index, mut numbered) = (name.base_index, Vec::new());
+    let mut index = name.base_index;
+    let mut numbered = Vec::new();
     for piece in pieces {
-        let (start, count) = (index, piece.count());
+        let start = index;
+        let count = piece.count();
         index = index.plus(count);
         let SegmentPiece::Gap(gap) = piece else {
             numbered.push(piece);
@@ -315,7 +322,8 @@ fn number_gaps(
         ] {
             let mut part = LogGap::new(offsets, gap.bytes);
             part.fillers = to.since(from);
-            (part.lost.first, part.lost.count) = (from, part.fillers);
+            part.lost.first = from;
+            part.lost.count = part.fillers;
             numbered.extend((part.fillers > 0).then_some(SegmentPiece::Gap(part)));
         }
     }

@@ -139,7 +139,8 @@ impl SegmentFile {
     /// Closes the handle that the log writes through.
     pub(crate) fn detach(&self) {
         let mut held = self.held.lock();
-        (held.is_written_to, held.is_detached) = (false, true);
+        held.is_written_to = false;
+        held.is_detached = true;
         drop(held);
         self.close_unless_written_to();
     }
@@ -147,7 +148,8 @@ impl SegmentFile {
     /// Marks the segment as completely written, so that its handle may be closed.
     pub(crate) fn release(&self) {
         let mut held = self.held.lock();
-        (held.is_written_to, held.is_detached) = (false, false);
+        held.is_written_to = false;
+        held.is_detached = false;
     }
 
     /// Like [`SegmentFile::close`], but does nothing while the log writes to the file.

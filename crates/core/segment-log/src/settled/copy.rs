@@ -88,7 +88,8 @@ impl SettledFiles {
     /// exists.
     pub fn extend_to(self: &Arc<Self>, end: SettledEnd) -> Option<SettledCopy> {
         let writer = self.writer().filter(|_| !self.reaches(end.offset))?;
-        let (manifest, uncopied) = (self.manifest(), self.state.lock().uncopied.clone());
+        let manifest = self.manifest();
+        let uncopied = self.state.lock().uncopied.clone();
         let resumed = if uncopied.end == end.offset {
             uncopied.start
         } else {
@@ -110,7 +111,8 @@ impl SettledFiles {
             return self.extend_to(end);
         }
         let writer = self.writer()?;
-        let (manifest, damaged) = (self.manifest(), self.state.lock().damaged.clone());
+        let manifest = self.manifest();
+        let damaged = self.state.lock().damaged.clone();
         let file = manifest.files.iter().find(|it| damaged.contains(&it.id))?;
         Some(SettledCopy::new(
             writer,

@@ -93,8 +93,11 @@ impl SettledFooter {
     }
 
     fn parse(mut fields: PayloadReader<'_>) -> Option<Self> {
-        let (first_offset, term) = (Offset::new(fields.u64()?), Term::new(fields.u64()?)?);
-        let (mut offset, mut byte, mut blocks) = (first_offset, 0, Vec::new());
+        let first_offset = Offset::new(fields.u64()?);
+        let term = Term::new(fields.u64()?)?;
+        let mut offset = first_offset;
+        let mut byte = 0;
+        let mut blocks = Vec::new();
         while !fields.0.is_empty() || blocks.is_empty() {
             let block = SettledBlock {
                 offsets: offset..fields.u64().map(Offset::new).filter(|it| *it > offset)?,
@@ -102,7 +105,8 @@ impl SettledFooter {
                 max_timestamp: decode_time(fields.i64()?),
                 crc: fields.u64()?.try_into().ok()?,
             };
-            (offset, byte) = (block.offsets.end, block.bytes.end);
+            offset = block.offsets.end;
+            byte = block.bytes.end;
             blocks.push(block);
         }
         Some(Self {
@@ -115,7 +119,8 @@ impl SettledFooter {
     /// The manifest entry for this footer's file. The footer does not locate tombstones, so the entry allows them at
     /// any offset.
     pub(crate) fn entry(&self, id: u64, last_append: Timestamp) -> SettledEntry {
-        let (encoded, blocks) = (self.encode(), &self.blocks);
+        let encoded = self.encode();
+        let blocks = &self.blocks;
         SettledEntry {
             id,
             first_offset: self.first_offset,
@@ -162,7 +167,8 @@ impl SettledEncoder {
     /// Whether `batch` can be pushed next. The first batch may begin below the file's first offset, because the log
     /// start may lie inside a batch.
     pub(crate) fn accepts(&self, batch: &Batch) -> bool {
-        let (header, end) = (batch.header(), self.end_offset());
+        let header = batch.header();
+        let end = self.end_offset();
         header.end_offset() > end && (header.base_offset() >= end || self.bytes() == 0)
     }
 
@@ -171,7 +177,8 @@ impl SettledEncoder {
         if self.bytes() - self.block.bytes.start >= BLOCK_BYTES {
             self.end_block();
         }
-        let (block, header) = (&mut self.block, batch.header());
+        let block = &mut self.block;
+        let header = batch.header();
         let mut crc = crc32fast::Hasher::new_with_initial(block.crc);
         for part in batch.parts() {
             crc.update(part);

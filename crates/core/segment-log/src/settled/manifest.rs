@@ -117,7 +117,8 @@ impl SettledManifest {
     }
 
     fn parse(mut fields: PayloadReader<'_>) -> Option<Self> {
-        let (start, files) = (Offset::new(fields.u64()?), Vec::new());
+        let start = Offset::new(fields.u64()?);
+        let files = Vec::new();
         let mut manifest = Self { start, files };
         while !fields.0.is_empty() {
             let first_offset = manifest.end();

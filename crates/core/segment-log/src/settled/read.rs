@@ -28,7 +28,8 @@ impl SettledFiles {
         'again: loop {
             let manifest = self.manifest_for(from)?;
             if from < manifest.start {
-                let (wanted, log_start) = (from, manifest.start);
+                let wanted = from;
+                let log_start = manifest.start;
                 return Err(ReadFromError::BelowLogStart { wanted, log_start });
             }
             let fetched = FetchedBatches::empty_at(from);
@@ -90,7 +91,8 @@ impl SettledFiles {
     fn manifest_for(&self, offset: Offset) -> Result<Arc<SettledManifest>, ReadLogError> {
         let state = self.state.lock();
         if (state.manifest.end()..state.end()).contains(&offset) {
-            let (file, reason) = (self.path.join(MANIFEST_FILE), lacks(&state));
+            let file = self.path.join(MANIFEST_FILE);
+            let reason = lacks(&state);
             return Err(ReadLogError::Damaged {
                 file,
                 byte: 0,
@@ -147,7 +149,8 @@ impl SettledFiles {
 }
 
 pub(super) fn lacks(state: &SettledState) -> String {
-    let (first, end) = (state.manifest.end(), state.end());
+    let first = state.manifest.end();
+    let end = state.end();
     format!("it is lost, or names no files for the offsets from {first} below {end}")
 }
 
@@ -183,7 +186,8 @@ impl OpenSettledFile {
     }
 
     fn damage(&self, byte: u64, reason: &str) -> ReadLogError {
-        let (file, reason) = (self.path.clone(), reason.to_owned());
+        let file = self.path.clone();
+        let reason = reason.to_owned();
         ReadLogError::Damaged { file, byte, reason }
     }
 }
@@ -223,9 +227,12 @@ impl SettledRead {
     }
 
     fn add_block(&mut self, block: &Bytes) -> bool {
-        let (fetched, mut run, mut goes_on) = (&mut self.fetched, 0..0, true);
+        let fetched = &mut self.fetched;
+        let mut run = 0..0;
+        let mut goes_on = true;
         for batch in Batch::split_all(block.clone()) {
-            let (header, bytes) = (batch.header(), batch.total_bytes());
+            let header = batch.header();
+            let bytes = batch.total_bytes();
             if header.end_offset() <= fetched.next_offset {
                 run = run.end + bytes..run.end + bytes;
                 continue;

@@ -80,7 +80,8 @@ impl Drop for SettledWriter {
 impl SettledWriter {
     /// Deletes the files that end at or below the log start, which must be durable, and unfinished ones.
     pub fn trim(&mut self, log_start: Offset) -> Result<(), SettleError> {
-        (self.created, self.first_tombstone) = (None, None);
+        self.created = None;
+        self.first_tombstone = None;
         self.encoder = SettledEncoder::new(self.encoder.first_offset);
         let old = self.files.manifest();
         let files = old.above(log_start).to_vec();
@@ -125,7 +126,8 @@ impl SettledWriter {
             .budget
             .reserve(&*shared.disk, &self.files.path, bytes)?;
         let (id, file) = self.file()?;
-        let (clock, unwritten) = (&*self.files.shared.clock, &self.encoder.unwritten);
+        let clock = &*self.files.shared.clock;
+        let unwritten = &self.encoder.unwritten;
         let written = self.steps.append(&*file, unwritten, clock);
         self.encoder.unwritten.clear();
         written.map_err(SettleError::at(&self.files.file_path(id)))

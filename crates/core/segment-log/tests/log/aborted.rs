@@ -13,7 +13,8 @@ use crate::harness::{Chance, id, ignore, open, path, records, seeds, small_segme
 type Entry = (u64, Option<TransactionOutcome>);
 
 fn append(log: &Log, model: &mut Vec<Entry>, (producer, outcome): Entry) {
-    let (offset, id) = (model.len() as u64, ProducerId::new(producer));
+    let offset = model.len() as u64;
+    let id = ProducerId::new(producer);
     let own = (0..model.len()).rev().filter(|at| model[*at].0 == producer);
     let first = own.take_while(|at| model[*at].1.is_none()).last();
     let mut batch = records(offset, 1, 1, 100, 0);
@@ -70,7 +71,8 @@ fn check_read(log: &Log, model: &[Entry], from: Offset, bytes: usize) {
 fn a_filtered_read_has_exactly_the_records_that_are_not_aborted() {
     for seed in seeds(20) {
         println!("seed {seed}");
-        let (disk, mut chance) = (SimulatedDisk::new(seed), Chance(seed));
+        let disk = SimulatedDisk::new(seed);
+        let mut chance = Chance(seed);
         let mut log = open(&disk, &small_segments()).unwrap();
         let mut model = Vec::new();
         for _ in 0..15 {
@@ -107,7 +109,8 @@ fn a_filtered_read_has_exactly_the_records_that_are_not_aborted() {
 #[test]
 fn a_marker_that_damage_or_a_purge_hides_is_an_error() {
     let disk = SimulatedDisk::new(1);
-    let (log, mut model) = (open(&disk, &small_segments()).unwrap(), Vec::new());
+    let log = open(&disk, &small_segments()).unwrap();
+    let mut model = Vec::new();
     for at in 0..40 {
         append(
             &log,

@@ -107,7 +107,8 @@ fn one_sync_makes_the_appends_of_many_logs_durable_and_a_clean_end_needs_no_jour
         for log in &logs {
             assert_eq!(log.acknowledged.load(Ordering::SeqCst), 2);
             let file = log.path.join(format!("{:020}.0.log", 0));
-            let (written, synced) = (disk.bytes(&file), disk.durable_bytes(&file));
+            let written = disk.bytes(&file);
+            let synced = disk.durable_bytes(&file);
             assert_ne!(written, synced, "the file was synced, too");
         }
         assert_eq!(journal(&disk).len(), 1);
@@ -266,7 +267,8 @@ fn what_a_version_without_the_journal_has_changed_since_is_not_undone() {
     }
     disk.kill();
     // The earlier version does not see the journal, and leaves it.
-    let (name, hidden) = (journal(&disk).remove(0), Path::new("hidden"));
+    let name = journal(&disk).remove(0);
+    let hidden = Path::new("hidden");
     disk.mount().rename(Path::new(&name), hidden).unwrap();
     let earlier = directory(disk.mount());
     let mut logs = opened(&earlier, 3, &LogSettings::default());
@@ -316,7 +318,8 @@ fn a_file_that_is_freed_before_its_last_frame_is_acknowledged_leaves_the_segment
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
     append_to_all(&mut logs, &first, 0);
-    let (directory, cleaned) = (first.clone(), logs[2].log().clone());
+    let directory = first.clone();
+    let cleaned = logs[2].log().clone();
     let (sender, freeing) = mpsc::channel();
     // Runs after the sync of the frame, and before the first log is acknowledged.
     let free: OnDurable = Box::new(move |_| {

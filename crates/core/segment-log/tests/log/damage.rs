@@ -189,7 +189,8 @@ fn an_index_that_is_missing_or_flipped_anywhere_is_rebuilt() {
 
 #[test]
 fn the_index_of_a_segment_that_lacks_its_last_batches_is_kept() {
-    let (disk, index) = (sealed(), first_file().with_extension("index"));
+    let disk = sealed();
+    let index = first_file().with_extension("index");
     let stored = disk.bytes(&index);
     let file = disk.mount().open(&first_file()).unwrap();
     file.set_length(0).unwrap();

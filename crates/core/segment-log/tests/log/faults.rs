@@ -148,7 +148,8 @@ fn a_page_cache_append_syncs_nothing_also_where_a_segment_begins_but_for_a_new_t
     let mut rolls = 0;
     for index in 1..100 {
         let acknowledged = Arc::new(AtomicU64::new(0));
-        let (before, term) = (log.segment_bases().len(), 1 + index / 40);
+        let before = log.segment_bases().len();
+        let term = 1 + index / 40;
         let begins_term = index % 40 == 0;
         let done = acknowledging(&acknowledged, 1);
         let batch = records(index, term, 1, 100, 0);
@@ -313,7 +314,8 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
     let is_done = AtomicU64::new(0);
     std::thread::scope(|scope| {
         for reader in 0..2_u64 {
-            let (log, is_done) = (log.clone(), &is_done);
+            let log = log.clone();
+            let is_done = &is_done;
             scope.spawn(move || {
                 let mut at = reader;
                 while is_done.load(Ordering::SeqCst) == 0 {
@@ -346,7 +348,8 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
 
 #[test]
 fn a_segment_whose_sealing_has_failed_is_cut_again_when_the_log_is_opened() {
-    let (disk, settings) = (SimulatedDisk::new(1), small_segments());
+    let disk = SimulatedDisk::new(1);
+    let settings = small_segments();
     let log = open(&disk, &settings).unwrap();
     fill(&log, 1);
     log.sync().unwrap();

@@ -69,7 +69,8 @@ fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
     }
     let is_met = !disk.will_lack_handles();
     disk.heal();
-    let (ends, kept) = (log.ends(), entries(&log));
+    let ends = log.ends();
+    let kept = entries(&log);
     assert_eq!((ends.first_index.get(), ends.end_index.get()), (26, 80));
     drop((log, directory));
     disk.crash();

@@ -177,7 +177,8 @@ impl Run {
                 internal(offset, self.term, b"payload")
             } else {
                 let count = 1 + self.chance.below(4);
-                let (bytes, time) = (self.chance.below(120), self.chance.below(1000));
+                let bytes = self.chance.below(120);
+                let time = self.chance.below(1000);
                 records(offset, self.term, count, bytes as usize, time as i64)
             };
             offset = batch.header().end_offset().get();
@@ -302,7 +303,8 @@ impl Run {
     }
 
     fn check(&mut self) {
-        let (log, model) = (self.log(), &self.model);
+        let log = self.log();
+        let model = &self.model;
         let ends = log.ends();
         assert_eq!(ends.end_index.get(), model.end());
         assert_eq!(ends.end_offset.get(), model.end_offset());

@@ -240,7 +240,8 @@ fn a_record_that_is_kept_is_found_by_offset_and_time_however_many_purges_cut_acr
             purging.purge(id(1, index), Offset::new(index + 1)).unwrap();
         }
     });
-    let (kept, end) = (Offset::new(395), Offset::new(400));
+    let kept = Offset::new(395);
+    let end = Offset::new(400);
     let time = Timestamp::from_millis(395);
     while !purged.is_finished() {
         let found = log.offset_for_timestamp(time, end).unwrap();

@@ -129,7 +129,8 @@ fn a_deleted_file_is_truncated_only_once_it_has_no_reader() {
     const BYTES: usize = 40 << 20;
     let root = tempfile::tempdir().unwrap();
     let disk = RealDisk::new(root.path());
-    let (name, moved) = (Path::new("file"), Path::new("moved"));
+    let name = Path::new("file");
+    let moved = Path::new("moved");
     for is_mapped in [false, true] {
         let file = disk.create(name).unwrap();
         let whole = vec![b'x'; BYTES];
@@ -173,7 +174,8 @@ fn a_bit_that_flips_on_the_disk_is_found_though_its_batch_was_served_before() {
     let batch = records(0, 1, 1, 100_000, 0);
     log.append(LogIndex::new(0), vec![batch], done).unwrap();
     assert!(written.recv().unwrap());
-    let (from, to) = (Offset::ZERO, Offset::new(1));
+    let from = Offset::ZERO;
+    let to = Offset::new(1);
     assert!(log.read_to_send(from, to, 1).is_some());
 
     let file = root.path().join(path()).join("00000000000000000000.0.log");

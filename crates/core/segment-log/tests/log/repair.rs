@@ -426,14 +426,13 @@ fn a_segment_that_a_crash_has_left_of_a_truncation_does_not_say_where_a_damaged_
         index += 1;
     }
     let bases = log.segment_bases();
-    let (second, last) = (bases[1], bases[2]);
+    let second = bases[1];
+    let last = bases[2];
     let original = Original::of(disk.clone(), &log, last.get());
     drop((log, directory));
     let mounted = disk.mount();
-    let (file, other) = (
-        file_at(&original.files, last),
-        path().join(format!("{:020}.{last}.log", last.get() + 4)),
-    );
+    let file = file_at(&original.files, last);
+    let other = path().join(format!("{:020}.{last}.log", last.get() + 4));
     mounted.rename(&file, &other).unwrap();
     mounted.sync_directory(path()).unwrap();
     drop(mounted);

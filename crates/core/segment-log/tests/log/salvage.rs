@@ -18,7 +18,8 @@ fn written(seed: u64) -> (SimulatedDisk, Vec<Batch>) {
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), small_segments()).unwrap();
     for index in 0..26 {
-        let (offset, term) = (log.ends().end_offset.get(), 1 + index / 9);
+        let offset = log.ends().end_offset.get();
+        let term = 1 + index / 9;
         let batch = match index % 4 {
             0 => internal(offset, term, b"command"),
             _ => records(offset, term, 2, 60, index as i64),

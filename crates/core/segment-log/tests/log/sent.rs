@@ -34,7 +34,8 @@ fn fill(log: &Log, chance: &mut Chance) {
 fn batches_are_sent_unread_as_they_would_be_read() {
     for seed in seeds(20) {
         println!("seed {seed}");
-        let (disk, mut chance) = (SimulatedDisk::new(seed), Chance(seed));
+        let disk = SimulatedDisk::new(seed);
+        let mut chance = Chance(seed);
         let log = open(&disk, &settings()).unwrap();
         fill(&log, &mut chance);
         let end = log.ends().end_offset.get();

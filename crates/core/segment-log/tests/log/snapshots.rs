@@ -21,7 +21,8 @@ fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
     let log = directory.open_log(path(), small_segments()).unwrap();
     fill(&log, 40);
     log.sync().unwrap();
-    let (whole, terms) = (entries(&log), log.terms());
+    let whole = entries(&log);
+    let terms = log.terms();
     log.write_snapshot(b"old").unwrap();
     log.purge(id(1, PURGED), Offset::new(PURGED + 1)).unwrap();
     directory.record_ends();
@@ -221,7 +222,8 @@ fn a_power_cut_while_the_log_restarts_after_a_snapshot_leaves_no_entry_of_an_ear
         disk.crash();
         let log = open(&disk, &small_segments()).unwrap();
         let ends = log.ends();
-        let (purged, last) = (ends.purged.unwrap(), ends.last.unwrap());
+        let purged = ends.purged.unwrap();
+        let last = ends.last.unwrap();
         assert!(purged.term <= last.term, "operation {operations}: {ends:?}");
         if begun.is_some() {
             assert_eq!(purged, other);

@@ -180,7 +180,8 @@ impl DiskFile for RealFile {
     }
 
     fn write_before_sync(&self, mut at: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()> {
-        let (mut step, mut end) = (Vec::with_capacity(parts.len()), at.get());
+        let mut step = Vec::with_capacity(parts.len());
+        let mut end = at.get();
         for mut part in parts.iter().map(|part| &**part) {
             // Steps end at aligned positions, so that no page is written twice.
             let step_end = |at: FilePosition| {
@@ -189,7 +190,8 @@ impl DiskFile for RealFile {
             while let Some((head, rest)) = part.split_at_checked(as_usize(step_end(at) - end)?) {
                 step.push(IoSlice::new(head));
                 self.write_at(at, &step)?;
-                (end, part) = (step_end(at), rest);
+                end = step_end(at);
+                part = rest;
                 mapping::start_write_back(&self.file, at.get()..end);
                 at = FilePosition::new(end);
                 step.clear();
@@ -349,7 +351,8 @@ mod tests {
         for (position, part_bytes) in [(0, 1 << 20), (7, 3_000_001), (1_048_570, 999)] {
             let file = temporary();
             let parts: Vec<_> = bytes.chunks(part_bytes).map(IoSlice::new).collect();
-            let (at, mut read) = (FilePosition::new(position), vec![0; bytes.len()]);
+            let at = FilePosition::new(position);
+            let mut read = vec![0; bytes.len()];
             file.write_before_sync(at, &parts).unwrap();
             file.read_at(at, &mut read).unwrap();
             assert!(read == bytes && file.length() == position + (4 << 20));
@@ -358,9 +361,11 @@ mod tests {
 
     #[test]
     fn a_growing_file_keeps_its_mapping_and_serves_nothing_past_its_end() {
-        let (file, mut starts) = (temporary(), Vec::new());
+        let file = temporary();
+        let mut starts = Vec::new();
         for number in 0..100 {
-            let (at, bytes) = (u64::from(number) * 1_000, [number; 1_000]);
+            let at = u64::from(number) * 1_000;
+            let bytes = [number; 1_000];
             file.write_at(FilePosition::new(at), &[IoSlice::new(&bytes)])
                 .unwrap();
             assert_eq!(file.slice(at..at + 1_000).unwrap(), bytes[..]);

@@ -108,7 +108,8 @@ impl Disk for SimulatedDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let (from, there) = (state.names.locate(from)?, state.names.locate(to)?);
+            let from = state.names.locate(from)?;
+            let there = state.names.locate(to)?;
             let node = state.names.at(&from).ok_or(ErrorKind::NotFound)?;
             state.names.rename(from, there)?;
             if let Ok(file) = state.names.file_mut(node) {

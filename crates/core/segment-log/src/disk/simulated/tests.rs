@@ -103,7 +103,8 @@ fn an_unsynced_name_may_go_and_its_directory_decides() {
         assert_eq!(disk.durable_bytes(Path::new("d/new")), None);
         disk.remove_file(Path::new("d/old")).unwrap();
         disk.crash();
-        let (new, old) = (content(&disk, "d/new"), content(&disk, "d/old"));
+        let new = content(&disk, "d/new");
+        let old = content(&disk, "d/old");
         assert!(new.as_deref().is_none_or(|bytes| bytes == b"new"));
         assert!(old.as_deref().is_none_or(|bytes| bytes == b"old"));
         outcomes.insert((new.is_some(), old.is_some()));

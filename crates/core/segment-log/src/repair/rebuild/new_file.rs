@@ -52,7 +52,8 @@ impl RebuildContext<'_> {
         let search = self.search(&file, name);
         let mut window = ScanBuffer::default();
         let mut position = run.start;
-        let (mut bytes, mut batches) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut batches = Vec::new();
         let mut offset = run.offset;
         while position < run.end {
             let batch = search
@@ -135,7 +136,8 @@ impl RebuildContext<'_> {
             return Ok(());
         };
         let facts = build.facts;
-        let (disk, name) = (&*self.shared.disk, facts.name);
+        let disk = &*self.shared.disk;
+        let name = facts.name;
         if facts.bytes > 0 {
             self.install(build, is_sealed)?;
             tracing::info!(file = %self.path.join(name.log_file()).display(), entries = facts.end_index.since(name.base_index), "segment repaired");

@@ -12,7 +12,8 @@ pub(super) fn random(seed: u64, chance: &mut Chance) -> Original {
     };
     let log = directory.open_log(path(), settings).unwrap();
     let count = 20 + chance.below(60);
-    let (mut term, mut noted) = (1, 0);
+    let mut term = 1;
+    let mut noted = 0;
     for index in 0..count {
         if chance.below(12) == 0 {
             term += 1 + chance.below(2);
