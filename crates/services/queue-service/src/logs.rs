@@ -23,6 +23,7 @@ mod losses;
 mod maintain;
 mod missed;
 mod mover;
+mod pending;
 mod protocol;
 mod read;
 mod reader;
@@ -35,7 +36,6 @@ mod session;
 mod stats;
 #[cfg(test)]
 mod tests;
-mod ticket;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -53,6 +53,7 @@ use topology::{QueueDefinition, QueueStorage};
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
+pub(crate) use pending::RoundTicket;
 pub(crate) use protocol::{LogPoint, PeekQuery};
 pub(crate) use records::{payload_bytes, record_bytes};
 pub use requests::DeadLetter;
@@ -60,7 +61,6 @@ pub(crate) use requests::LeasedRecords;
 pub(crate) use round::{push_run, split_settlement};
 pub(crate) use service::QueuePeerService;
 pub use stats::QueueStats;
-pub(crate) use ticket::RoundTicket;
 
 use crate::alarms::MemoryWatch;
 use crate::operate::deleted;

@@ -20,11 +20,11 @@ use topology::{Publication, QueueDefinition};
 
 use super::call::{RetryPause, answer_wait_max, error_of, send};
 use super::missed::check_not_replaced;
+use super::pending::{RoundReplies, TicketOutcome, TicketPosition};
 use super::protocol::{LeaderFault, LeaderRequest, LeaderWrite};
 use super::records::{
     BATCH_BYTES_MAX, LOG_BYTES_MAX, RecordDraft, RecordMemory, check_size, record_bytes,
 };
-use super::ticket::{RoundReplies, TicketOutcome, TicketPosition};
 use super::{ANSWER_WAIT_MAX, QueueLogId, QueueLogKey, RoundTicket, runtime_of, shutting_down};
 use crate::{QueueError, QueueService};
 

@@ -17,11 +17,11 @@ use topology::QueueDefinition;
 
 use super::consumer::ConsumerInbox;
 use super::missed::MissedRecords;
+use super::pending::{RoundTicket, TicketOutcome, TicketPosition};
 use super::protocol::LeaderFault;
 use super::records::check_size;
 use super::round::{LinkRound, operation_bytes, split_settlement};
 use super::session::{AttemptTag, LinkSession, RoundAttempt};
-use super::ticket::{RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
 use crate::operate::deleted;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use topology::{QueueDefinition, Topology};
 
-use super::ticket::{RoundReplies, TicketOutcome};
+use super::pending::{RoundReplies, TicketOutcome};
 use crate::operate::deleted;
 use crate::{QueueError, QueueService};
 

@@ -3,9 +3,9 @@
 //! The log start advances over segments without live messages. If a few old messages pin mostly dead segments, their
 //! records are copied to the end of the log; their ids and their positions in their queues do not change. A copy frees
 //! at least twice its size, so the mover writes no more than the clients do. While a replica's disk is nearly full, the
-//! rule in [`short`] takes precedence.
+//! rule in [`low_disk`] takes precedence.
 
-mod short;
+mod low_disk;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use super::protocol::LeaderFault;
 use super::records::BATCH_BYTES_MAX;
 use super::session::claim_of;
 use crate::alarms::PAUSE_HEADROOM_BYTES;
-use short::{LiveMessages, ShortRule};
+use low_disk::{LiveMessages, ShortRule};
 
 const PASS_INTERVAL: Duration = Duration::from_secs(1);
 

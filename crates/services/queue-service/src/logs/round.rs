@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use topology::{Publication, QueueDefinition, QueueStorage};
 
 use super::missed::MissedRecords;
+use super::pending::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
 use super::records::{BATCH_BYTES_MAX, RecordDraft};
-use super::ticket::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
 
 /// The approximate size of an operation in a command, including the `Configure` that may precede it.
