@@ -70,17 +70,21 @@ impl Broker {
         query: &OffsetQuery,
     ) -> Result<Option<FoundOffset>, ListOffsetsError> {
         let partition = self.locate(&query.topic, query.partition).await?.partition;
-        let found = self.find_offset(partition.clone(), query).await?;
+        let found = self
+            .find_offset(partition.clone(), query.at, query.isolation)
+            .await?;
         Ok(found.map(|found| FoundOffset {
             leader_epoch: partition.group.log().term_of(found.offset),
             ..found
         }))
     }
 
-    async fn find_offset(
+    /// Finds an offset in a partition that the caller has looked up. The result has no leader epoch.
+    pub(crate) async fn find_offset(
         &self,
         partition: Arc<LocalPartition>,
-        &OffsetQuery { at, isolation, .. }: &OffsetQuery,
+        at: OffsetAt,
+        isolation: Isolation,
     ) -> Result<Option<FoundOffset>, ListOffsetsError> {
         let latest = partition.latest().await?;
         let latest = latest.min(partition.group.ends().end_for(isolation));

@@ -24,8 +24,8 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
-    BROKERS_WAIT_MAX, Broker, ChangeError, Destination, FetchError, FetchParams, OffsetAt,
-    OffsetQuery, PartitionFetch, ProduceBatchError, ProduceRefusal,
+    At, BROKERS_WAIT_MAX, Broker, ChangeError, Destination, FetchError, FetchParams,
+    ListOffsetsError, OffsetAt, PartitionFetch, ProduceBatchError, ProduceRefusal,
 };
 
 const FORMAT: u8 = 48;
@@ -340,19 +340,17 @@ async fn read(
 }
 
 async fn find(broker: &Broker, log: &LogAddress, bound: LogBound) -> LogCallResult {
+    let unavailable = |error: ListOffsetsError| {
+        LogCallError::Unavailable(At::new(&log.topic, log.partition, error).to_string())
+    };
+    // Look the partition up only once, so that no search reaches a topic that is recreated in between.
+    let located = broker.locate(&log.topic, log.partition).await;
+    let partition = located
+        .and_then(|located| located.check_id(Some(log.id)).map(|()| located.partition))
+        .map_err(|error| unavailable(error.into()))?;
     let offset_at = async |at| {
-        let query = OffsetQuery {
-            topic: log.topic.clone(),
-            partition: log.partition,
-            at,
-            isolation: Isolation::ReadCommitted,
-        };
-        let found = broker
-            .list_offsets(vec![query])
-            .await
-            .pop()
-            .ok_or_else(unanswered)?;
-        found.map_err(|error| LogCallError::Unavailable(error.to_string()))
+        let found = broker.find_offset(partition.clone(), at, Isolation::ReadCommitted);
+        found.await.map_err(unavailable)
     };
     // Get the end first. If the search finds nothing, a later end could skip a record that arrived during the search.
     let end = offset_at(OffsetAt::Latest)

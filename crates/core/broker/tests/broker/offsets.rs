@@ -2,7 +2,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use broker::{At, FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
+use broker::{
+    At, FoundOffset, ListOffsetsError, LogAddress, LogBound, OffsetAt, OffsetQuery, PartitionError,
+};
 use broker_fixture::{Node, START, batch_at, name};
 use model::batch::{BatchBuilder, Codec};
 use model::{Offset, PartitionIndex, Term, Timestamp};
@@ -109,6 +111,36 @@ async fn an_unknown_topic_is_named() {
             PartitionError::UnknownTopic.into()
         )
     );
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_address_of_a_deleted_topic_finds_nothing_in_a_new_topic_of_that_name() {
+    let node = node().await;
+    let broker = &node.broker;
+    let current_address = || LogAddress {
+        topic: name("t"),
+        id: broker.id_of_topic(&name("t")).unwrap(),
+        partition: PartitionIndex::new(0),
+    };
+    node.create("t", 1, &[]).await;
+    let old = current_address();
+    broker.delete_topic(&name("t")).await.unwrap();
+    node.create("t", 1, &[]).await;
+    node.produce("t", batch_at(&["v"], START)).await.unwrap();
+
+    let end = broker.find_in_log(&current_address(), LogBound::End).await;
+    assert_eq!(end, Ok(Offset::new(1)));
+    let unknown_topic = broker.read_log(&old, Offset::ZERO, 1).await.unwrap_err();
+    for bound in [
+        LogBound::Start,
+        LogBound::End,
+        LogBound::Time(START),
+        LogBound::RecordFrom(Offset::ZERO),
+    ] {
+        let offset = broker.find_in_log(&old, bound).await;
+        assert_eq!(offset, Err(unknown_topic.clone()), "{bound:?}");
+    }
     node.stop().await;
 }
 
