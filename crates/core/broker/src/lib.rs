@@ -71,7 +71,8 @@ pub use coordinators::{CoordinatedGroups, NextTransactions};
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
-    ProduceBatchError, RegistrationError, StartError, TransferLeadershipError,
+    ProduceBatchError, ProposeForAnotherError, RegistrationError, StartError,
+    TransferLeadershipError,
 };
 pub use fetch::{
     FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedPartitions, PartitionFetch,

@@ -13,7 +13,7 @@ use model::{BrokerId, ReplicaId};
 use replication::ProposeError;
 use tokio::time::{Instant, timeout_at};
 
-use crate::{Broker, ChangeError};
+use crate::{Broker, ChangeError, ProposeForAnotherError};
 
 /// How long a change waits for a metadata leader.
 pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -54,19 +54,20 @@ impl Broker {
     /// register a new broker ([`crate::registration`]); a real broker sends the command as a peer request.
     ///
     /// # Errors
-    /// [`ChangeError`] if the metadata group gave no answer.
+    /// [`ProposeForAnotherError`] if the command is malformed, or the metadata group gave no answer.
     #[boxed]
-    pub async fn propose_for_another(&self, command: Bytes) -> Result<Bytes, ChangeError> {
+    pub async fn propose_for_another(
+        &self,
+        command: Bytes,
+    ) -> Result<Bytes, ProposeForAnotherError> {
         if self.is_stopping() {
-            return Err(ChangeError::ShuttingDown);
+            return Err(ChangeError::ShuttingDown.into());
         }
         // No replica could apply a malformed command, which would stop the metadata group.
-        let decoded = Command::decode(&command).map_err(|error| ChangeError::TooLarge {
-            reason: error.to_string(),
-        })?;
+        let decoded = Command::decode(&command)?;
         self.check_all_read(decoded.least_version())?;
         let proposed = self.metadata.propose(command).await;
-        proposed.map_err(|error| self.change_error(error))
+        proposed.map_err(|error| self.change_error(error).into())
     }
 
     /// Like [`Broker::change`], but tries only once, and does not wait until the command is applied here.

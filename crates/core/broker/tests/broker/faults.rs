@@ -173,3 +173,14 @@ async fn the_scrub_lets_go_of_partitions_that_are_deleted_during_its_round() {
     ended.expect("no deleted segment is scrubbed");
     node.stop().await;
 }
+
+#[tokio::test]
+async fn an_undecodable_command_of_another_broker_is_reported_as_malformed() {
+    let node = crate::node().await;
+    let command = bytes::Bytes::from_static(b"not a command");
+    let refused = node.broker.propose_for_another(command).await.unwrap_err();
+    assert!(refused.to_string().starts_with("malformed"), "{refused}");
+    // The metadata group has not seen the command, and still works.
+    node.create("t", 1, &[]).await;
+    node.stop().await;
+}
