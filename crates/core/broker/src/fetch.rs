@@ -11,6 +11,7 @@ mod read;
 mod wait;
 
 pub(crate) use budget::FetchBudget;
+pub use covering::CoveringBatches;
 pub use followed::FollowedPartitions;
 pub(crate) use read::read_error;
 pub use wait::PartitionReader;

@@ -75,8 +75,8 @@ pub use error::{
     TransferLeadershipError,
 };
 pub use fetch::{
-    FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedPartitions, PartitionFetch,
-    PartitionReader,
+    CoveringBatches, FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedPartitions,
+    PartitionFetch, PartitionReader,
 };
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,

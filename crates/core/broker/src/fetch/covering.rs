@@ -20,7 +20,9 @@ const READ_BYTES: Range<u64> = 16 << 10..4 << 20;
 /// The whole batches that cover some wanted offsets, in offset order.
 #[derive(Debug, Default)]
 pub struct CoveringBatches {
+    /// One batch in each element.
     pub batches: Vec<Bytes>,
+    /// The total size of `batches`.
     pub bytes: u64,
     /// The offset ranges of the batches, with adjacent ranges merged.
     pub held: Vec<Range<Offset>>,
