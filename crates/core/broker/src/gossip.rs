@@ -65,7 +65,8 @@ fn sweep(broker: &Broker) {
 /// The groups that this broker leads, and whether all voters of the partitions among them are in sync.
 fn leaderships(broker: &Broker) -> (Vec<(GroupId, LeaderView)>, bool) {
     let here = broker.replica();
-    let (mut leads, mut are_in_sync) = (Vec::new(), true);
+    let mut leads = Vec::new();
+    let mut are_in_sync = true;
     for topic in broker.partitions.topics().values() {
         for (index, slot) in (0..).zip(&topic.slots) {
             let Some(partition) = slot.open().filter(|one| one.group.leader().0 == Some(here))

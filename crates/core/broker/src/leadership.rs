@@ -173,7 +173,8 @@ impl Broker {
             match due.local.group.transfer_leadership(due.to).await {
                 Ok(()) => None,
                 Err(error) => {
-                    let (topic, partition) = (&due.local.topic, due.local.partition);
+                    let topic = &due.local.topic;
+                    let partition = due.local.partition;
                     tracing::debug!(%topic, %partition, to = %due.to, %error, "leadership transfer failed");
                     Some(due.group)
                 }

@@ -95,7 +95,8 @@ impl Broker {
                 leader_epoch: None,
             })
         };
-        let (topic, index) = (partition.topic.clone(), partition.partition);
+        let topic = partition.topic.clone();
+        let index = partition.partition;
         match at {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),

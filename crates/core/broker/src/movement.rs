@@ -97,7 +97,8 @@ fn may_soon_lead(broker: &Broker, slot: &dyn AnyStateGroup) -> bool {
     let Some(group) = slot.handle() else {
         return broker.state(is_used) && slot.problem().is_none();
     };
-    let (status, here) = (group.status(), broker.replica());
+    let status = group.status();
+    let here = broker.replica();
     let is_undecided = !status.serves && status.leader.is_none_or(|leader| leader == here);
     is_undecided && status.stopped.is_none()
 }

@@ -49,7 +49,8 @@ impl Broker {
 
 /// Scrubs one partition, file by file. The log records the damaged files, and `heal` repairs them.
 async fn scrub(broker: &Broker, found: Located) -> Option<()> {
-    let (topic, number) = (found.topic.topic.name(), found.partition.partition);
+    let topic = found.topic.topic.name();
+    let number = found.partition.partition;
     let replica = || current_replica(broker, &found.topic, number);
     let failed =
         |error| tracing::error!(%topic, partition = %number, %error, "a segment cannot be checked");
@@ -59,7 +60,8 @@ async fn scrub(broker: &Broker, found: Located) -> Option<()> {
     for segment in segments.into_iter().filter(|segment| segment.sealed) {
         let checked = loop {
             let opened = replica().await?;
-            let (log, base) = (opened.group.log().clone(), segment.base_index);
+            let log = opened.group.log().clone();
+            let base = segment.base_index;
             let checked = blocking(move || log.verify(base..base.next())).await.ok()?;
             // If the replica was reopened meanwhile, its repair may not know of this segment's damage, so check the
             // segment again.

@@ -215,7 +215,8 @@ impl Broker {
     }
 
     fn leaderless(&self) -> u64 {
-        let (topics, here) = (self.all_topics(), Some(self.settings.identity.broker));
+        let topics = self.all_topics();
+        let here = Some(self.settings.identity.broker);
         let leaderless = topics.iter().map(|topic| {
             let partitions = (0..topic.partition_count()).map(PartitionIndex::new);
             let is_led = |partition: &PartitionIndex| {

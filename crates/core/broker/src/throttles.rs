@@ -88,7 +88,8 @@ impl Broker {
         if rates.iter().all(is_set) {
             return None;
         }
-        let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
+        let mut set = BTreeMap::new();
+        let mut remove = BTreeSet::new();
         for (throttle, rate) in rates {
             match rate {
                 Some(rate) => drop(set.insert(throttle.name().to_owned(), rate.to_string())),

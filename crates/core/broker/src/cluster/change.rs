@@ -99,7 +99,8 @@ impl Broker {
     /// [`ChangeError`]; some of the moves may be under way.
     #[boxed]
     pub async fn rebalance(&self, dry_run: bool) -> Result<RebalanceSummary, ChangeError> {
-        let (avoid, limits) = (self.unreachable(), self.replica_limits());
+        let avoid = self.unreachable();
+        let limits = self.replica_limits();
         let plan = self.state(|state| state.plan_rebalance(&avoid, limits))?;
         let mut shown = RebalanceSummary::default();
         for wanted in &plan {
@@ -165,7 +166,8 @@ impl Broker {
     /// Refuses a decommission that could not finish because the other brokers would exceed `replicas_max`: a
     /// decommission cannot be undone. A decommission that has already begun may be requested again.
     pub(super) fn check_replicas_fit_without(&self, broker: BrokerId) -> Result<(), ChangeError> {
-        let (state, avoid) = (self.state(ClusterState::clone), self.unreachable());
+        let state = self.state(ClusterState::clone);
+        let avoid = self.unreachable();
         if state
             .broker(broker)
             .is_none_or(|known| known.state.is_leaving())
@@ -187,7 +189,8 @@ impl Broker {
         after: &ClusterState,
         broker: BrokerId,
     ) -> Result<Vec<ReplicaMove>, ChangeError> {
-        let (avoid, limits) = (self.unreachable(), self.replica_limits());
+        let avoid = self.unreachable();
+        let limits = self.replica_limits();
         let plan = after.plan_decommission(broker, &avoid, &limits, usize::MAX);
         let mut moves = self.moves(Some(broker));
         for wanted in &plan {
@@ -238,7 +241,8 @@ impl Broker {
         let topic = self.state(|state| state.topic(wanted.topic).cloned());
         let topic = topic.ok_or(unknown.clone())?;
         let partition = topic.partition(wanted.partition).ok_or(unknown)?;
-        let (from, to) = (&partition.replicas, &wanted.replicas);
+        let from = &partition.replicas;
+        let to = &wanted.replicas;
         Ok(ReplicaMove {
             // A reassignment that changes nothing keeps the epoch.
             epoch: wanted.epoch.saturating_add(u64::from(from != to)),

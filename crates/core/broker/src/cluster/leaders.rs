@@ -83,10 +83,12 @@ mod tests {
 
     #[test]
     fn the_newer_term_is_believed_and_in_one_term_the_leader_itself() {
-        let (old, new) = (view(0, 3, &[0]), view(1, 4, &[]));
+        let old = view(0, 3, &[0]);
+        let new = view(1, 4, &[]);
         assert_eq!(newest(old.clone(), new.clone()), new);
         assert_eq!(newest(new.clone(), old.clone()), new);
-        let (follower, leader) = (view(1, 4, &[]), view(1, 4, &[1, 2]));
+        let follower = view(1, 4, &[]);
+        let leader = view(1, 4, &[1, 2]);
         assert_eq!(newest(follower, leader.clone()), leader);
         assert_eq!(newest(leader.clone(), new), leader);
         assert_eq!(newest(None, old.clone()), old);

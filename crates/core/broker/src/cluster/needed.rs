@@ -36,7 +36,8 @@ mod tests {
     fn needed_among(size: u64, in_sync: &[u64], draining: &[u64]) -> Vec<u64> {
         let ids = |ids: &[u64]| ids.iter().copied().map(ReplicaId::new).collect::<Vec<_>>();
         let replicas: Vec<_> = (0..size).map(ReplicaId::new).collect();
-        let (in_sync, draining) = (ids(in_sync), ids(draining));
+        let in_sync = ids(in_sync);
+        let draining = ids(draining);
         let needed = needed(&replicas, replicas.len(), &in_sync, &draining).into_iter();
         needed.map(ReplicaId::get).collect()
     }

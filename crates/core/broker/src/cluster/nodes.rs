@@ -71,10 +71,8 @@ impl Broker {
     ///
     /// `listener` selects the addresses; `None` means the first listener.
     pub fn kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
-        let (here, nodes) = (
-            self.settings.identity.broker,
-            self.all_kafka_nodes(listener),
-        );
+        let here = self.settings.identity.broker;
+        let nodes = self.all_kafka_nodes(listener);
         let is_there = |node: &KafkaNode| node.id == here || self.gossip.is_reachable(node.id);
         let there: Vec<_> = nodes
             .iter()

@@ -56,7 +56,8 @@ impl Broker {
         self.check_capacity(&self.added_by(&all), &[])?;
         let shown = all.iter().map(|wanted| self.show_reassignment(wanted));
         let shown = shown.collect::<Result<Vec<_>, MetadataRefusal>>()?;
-        let (mut by_topic, mut moves) = (by_topic.into_iter().peekable(), Vec::new());
+        let mut by_topic = by_topic.into_iter().peekable();
+        let mut moves = Vec::new();
         while let Some(of_topic) = by_topic.next() {
             moves.extend(of_topic);
             if moves.len() >= MOVES_AT_A_TIME || by_topic.peek().is_none() {

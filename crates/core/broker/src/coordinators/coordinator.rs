@@ -192,7 +192,8 @@ impl<'a> ActiveCoordinator<'a> {
                 yield_now().await;
                 continue;
             }
-            let (needs_ticks, next_expiry) = (self.tenure.needs_ticks(), self.tenure.next_expiry());
+            let needs_ticks = self.tenure.needs_ticks();
+            let next_expiry = self.tenure.next_expiry();
             tokio::select! {
                 biased;
                 taken = queue.recv_many(&mut self.tenure.waiting, ROUND_REQUESTS_MAX) => if taken == 0 {
@@ -207,7 +208,8 @@ impl<'a> ActiveCoordinator<'a> {
 
     /// Decides the next round, from the waiting requests and the timers that are due.
     fn decide(&mut self) -> DecidedRound {
-        let (broker, group) = (self.broker, self.group);
+        let broker = self.broker;
+        let group = self.group;
         let time = broker.clock.now();
         group.read(|machine| {
             broker.state(|cluster| {

@@ -26,7 +26,8 @@ impl Broker {
     #[boxed]
     pub async fn group_positions(&self) -> CoordinatedGroups {
         let here = Some(self.settings.identity.broker);
-        let (mut groups, mut is_complete) = (Vec::<GroupPositions>::new(), true);
+        let mut groups = Vec::<GroupPositions>::new();
+        let mut is_complete = true;
         for (coordinator, leader) in self.coordinators.iter().zip(self.coordinators()) {
             let Some(state) = coordinator.group().filter(|state| state.serves()) else {
                 is_complete &= leader != here;

@@ -114,7 +114,8 @@ impl Broker {
     pub async fn list_transactions(
         &self,
     ) -> Result<Vec<(TransactionalId, TransactionRecord)>, ChangeError> {
-        let (mut all, here) = (Vec::new(), self.settings.identity.broker);
+        let mut all = Vec::new();
+        let here = self.settings.identity.broker;
         let unknown = || ChangeError::NotLeader { leader: None };
         for (coordinator, leader) in self.coordinators.iter().zip(self.coordinators()) {
             if leader.ok_or_else(unknown)? == here {

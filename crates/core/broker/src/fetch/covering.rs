@@ -61,7 +61,8 @@ impl Broker {
                 if bytes > bytes_max && !(is_first && covering.bytes == 0) {
                     break 'reads;
                 }
-                (covering.bytes, covering.end_offset) = (bytes, header.end_offset());
+                covering.bytes = bytes;
+                covering.end_offset = header.end_offset();
                 covering.batches.push(batch);
                 match covering.held.last_mut() {
                     Some(last) if last.end == header.base_offset() => {

@@ -186,7 +186,8 @@ impl FollowedPartitions {
         if let Some(one) = self.all.get_mut(&key) {
             self.due.remove(&one.turn);
             self.last_turn += 1;
-            (one.turn, one.parked) = (self.last_turn, None);
+            one.turn = self.last_turn;
+            one.parked = None;
             self.due.insert(one.turn, key);
         }
     }

@@ -77,7 +77,8 @@ impl RackReferrals {
             None if is_full => {
                 // Clear the full map after `PAUSE_MAX`. A referred client that comes back at all has done so by then.
                 if self.full_since.get_or_insert_with(Instant::now).elapsed() >= PAUSE_MAX {
-                    (self.considered, self.full_since) = (HashMap::new(), None);
+                    self.considered = HashMap::new();
+                    self.full_since = None;
                 }
                 return false;
             }
@@ -168,7 +169,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_that_keeps_returning_is_referred_ever_less_often() {
-        let (mut referrals, mut seconds) = (RackReferrals::default(), Vec::new());
+        let mut referrals = RackReferrals::default();
+        let mut seconds = Vec::new();
         for second in 0..240 {
             seconds.extend(referrals.is_due(&at(0, second)).then_some(second));
             assert_eq!(referrals.is_due(&at(1, 0)), second == 0);

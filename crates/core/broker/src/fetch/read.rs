@@ -68,7 +68,8 @@ pub(super) async fn read_all(
     view: ReaderView,
 ) -> ReadPass {
     // Bytes that are read and then filtered out count against the limit too.
-    let (mut all, mut left) = (ReadPass::default(), bytes_max);
+    let mut all = ReadPass::default();
+    let mut left = bytes_max;
     for (wanted, found) in wanted.iter().zip(found) {
         let limits = PartitionReadLimits {
             left: &mut left,
@@ -117,13 +118,15 @@ async fn read_one(
     }
     // Take the ends before the read, so that no commit is missed: a waiting fetch wakes as soon as the ends differ from
     // these.
-    let (mut ends, isolation) = (partition.group.ends(), view.isolation);
+    let mut ends = partition.group.ends();
+    let isolation = view.isolation;
     if *limits.left == 0 && !limits.is_first {
         return Ok(served(ends, wanted.offset, None));
     }
     let bytes_max = wanted.bytes_max.unwrap_or(u64::MAX).min(*limits.left);
     let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-    let (group, from) = (&partition.group, wanted.offset);
+    let group = &partition.group;
+    let from = wanted.offset;
     let mut next = from;
     let mut read = loop {
         // A read at the end touches no data, so it needs no blocking thread.

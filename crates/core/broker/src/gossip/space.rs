@@ -42,11 +42,13 @@ struct PeerSpace {
 
 /// Publishes this broker's load and reads the others'. Never returns.
 pub(super) async fn run(broker: &Broker) {
-    let (mut load, mut counted) = (broker.load(), Instant::now());
+    let mut load = broker.load();
+    let mut counted = Instant::now();
     let mut reserved = 0;
     loop {
         if counted.elapsed() >= LOAD_INTERVAL {
-            (load, counted) = (broker.load(), Instant::now());
+            load = broker.load();
+            counted = Instant::now();
         }
         let headroom = broker.replication.measure_headroom();
         let writable = headroom.map(|it| it.of(SpacePriority::Producing));
@@ -138,7 +140,8 @@ impl Broker {
         if !self.space.is_any_short.load(Ordering::Relaxed) {
             return None;
         }
-        let (voters, reserved) = (group.members().voters, self.replication.reserved_total());
+        let voters = group.members().voters;
+        let reserved = self.replication.reserved_total();
         let peers = self.space.peers.lock();
         // A slow follower's report may not include even the older uncommitted entries, so count at least all of them as
         // spent.
@@ -213,7 +216,8 @@ mod tests {
 
     #[test]
     fn records_need_a_quorum_with_space_and_messages_need_every_follower() {
-        let (fits, short) = (Some([150; 5]), Some([149, 149, 900, 900, 900]));
+        let fits = Some([150; 5]);
+        let short = Some([149, 149, 900, 900, 900]);
         assert_eq!(stopped_by([fits, fits], Producing, true), None);
         assert_eq!(stopped_by([fits, short], Producing, false), None);
         assert_eq!(stopped_by([fits, short], Producing, true), Some(2));
@@ -225,7 +229,8 @@ mod tests {
 
     #[test]
     fn one_follower_without_a_byte_stops_nothing_that_frees_space() {
-        let (fits, full) = (Some([150; 5]), Some([0; 5]));
+        let fits = Some([150; 5]);
+        let full = Some([0; 5]);
         assert_eq!(stopped_by([fits, full], Forwarding, true), None);
         assert_eq!(stopped_by([fits, full], Consuming, true), None);
         assert_eq!(stopped_by([full, full], Consuming, false), Some(1));

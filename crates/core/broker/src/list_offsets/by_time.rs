@@ -44,7 +44,8 @@ pub(super) async fn first_at(
 fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsError> {
     let ends = *partition.group.watch().borrow();
     let log = partition.group.log();
-    let (segments, settled_end) = (log.extents(), log.settled_end());
+    let segments = log.extents();
+    let settled_end = log.settled_end();
     let is_clipped = !log
         .segments()
         .iter()
@@ -112,7 +113,8 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
         {
             Err(ReadFromError::BelowLogStart { log_start: now, .. }) if now > from => {
                 // The batch was deleted meanwhile: continue at the new log start.
-                (from, log_start) = (now, now);
+                from = now;
+                log_start = now;
                 continue;
             }
             read => read.map_err(read_error)?,

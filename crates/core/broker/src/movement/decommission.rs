@@ -32,7 +32,8 @@ pub(super) async fn plan(broker: &Broker) -> bool {
 }
 
 async fn next_moves(broker: &Broker, leaver: BrokerId) -> Result<(), ChangeError> {
-    let (avoid, limits) = (broker.unreachable(), broker.replica_limits());
+    let avoid = broker.unreachable();
+    let limits = broker.replica_limits();
     let moves = broker.state(|state| {
         let Some(replica) = state.broker(leaver).map(|known| known.replica) else {
             return Vec::new();

@@ -42,14 +42,16 @@ impl GrownTopics {
         }
         let has_grown = |id: &TopicId| self.whole.contains(id) || self.lowered.contains(id);
         let (lowered, due) = few.into_iter().partition(has_grown);
-        (self.whole, self.lowered) = (whole, lowered);
+        self.whole = whole;
+        self.lowered = lowered;
         due
     }
 }
 
 /// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let (mut grown, mut last_error) = (GrownTopics::default(), None);
+    let mut grown = GrownTopics::default();
+    let mut last_error = None;
     while broker.pause(CHECK_INTERVAL).await {
         let brokers = broker.state(|state| state.staying_broker_count());
         if brokers < BROKERS_NEEDED {
@@ -114,7 +116,8 @@ mod tests {
     const TOPIC: TopicId = TopicId::from_bytes([1; 16]);
 
     fn must_grow(grown: &mut GrownTopics, brokers: usize, replicas: usize) -> bool {
-        let (one, none) = (BTreeSet::from([TOPIC]), BTreeSet::new());
+        let one = BTreeSet::from([TOPIC]);
+        let none = BTreeSet::new();
         let due = if replicas < BROKERS_NEEDED {
             grown.check(brokers, none, one)
         } else {

@@ -56,7 +56,8 @@ impl RepairWait {
     /// Verifies further settled files for about `STEP_WAIT_MAX`; the files record any damage themselves. Returns
     /// whether all files are verified.
     async fn verify(&mut self, files: &Arc<SettledFiles>) -> bool {
-        let (from, until) = (self.verified_to, Instant::now() + STEP_WAIT_MAX);
+        let from = self.verified_to;
+        let until = Instant::now() + STEP_WAIT_MAX;
         for entry in files
             .entries()
             .into_iter()

@@ -55,7 +55,8 @@ impl RecentWork {
 /// Runs until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut peak = 0;
-    let (mut work, mut cpu) = (RecentWork::default(), cpu_time());
+    let mut work = RecentWork::default();
+    let mut cpu = cpu_time();
     while broker.pause(INTERVAL).await {
         let open = broker.partitions.open().into_iter();
         let awake = open.filter(|(_, local)| local.group.runs_raft()).count();
@@ -104,7 +105,8 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn work_is_seen_in_the_cpu_time() {
-        let (before, began) = (cpu_time().unwrap(), std::time::Instant::now());
+        let before = cpu_time().unwrap();
+        let began = std::time::Instant::now();
         while cpu_time().unwrap() == before {
             assert!(began.elapsed() < Duration::from_secs(30));
         }

@@ -114,7 +114,8 @@ pub(super) async fn repair(
 
 /// The other replicas, looked up on each call because the partition may move.
 pub(super) fn others(broker: &Broker, topic: TopicId, partition: PartitionIndex) -> OtherReplicas {
-    let (metadata, here) = (broker.metadata.clone(), broker.replica());
+    let metadata = broker.metadata.clone();
+    let here = broker.replica();
     Arc::new(move || {
         metadata.read(|machine| {
             let topic = machine.state().topic(topic);

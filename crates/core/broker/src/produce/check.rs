@@ -80,7 +80,8 @@ async fn survey(
     } else {
         of_others
     };
-    let (batch, turn) = (batch.clone(), turns.clone().acquire_owned().await);
+    let batch = batch.clone();
+    let turn = turns.clone().acquire_owned().await;
     let survey = blocking(move || {
         let _turn = turn;
         RecordSurvey::of(&batch)

@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn home_is_where_most_batches_go_and_only_once_that_is_clear() {
-        let (one, other) = (runtime(), runtime());
+        let one = runtime();
+        let other = runtime();
         let mut home = CoreAffinity::default();
         for _ in 0..1_000 {
             home.count(one.handle());

@@ -145,9 +145,8 @@ impl<L: Send + 'static> ProduceSession<L> {
             }
             Ok(located) => {
                 self.home.count(located.partition.group.runtime());
-                let (broker, sink) = (&self.broker, &self.sink);
                 unfinished
-                    .propose(broker, located, to, batch, self.priority, sink)
+                    .propose(&self.broker, located, to, batch, self.priority, &self.sink)
                     .await
             }
             Err(error) => Err(error),

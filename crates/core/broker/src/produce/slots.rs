@@ -355,7 +355,8 @@ impl<L> ResultSlots<L> {
         meters
             .commit_seconds
             .record(now.duration_since(proposed.at));
-        let (records, bytes) = (u64::from(produced.records), proposed.bytes);
+        let records = u64::from(produced.records);
+        let bytes = proposed.bytes;
         meters.produced_batches.increment(1);
         meters.produced_records.increment(records);
         meters.produced_bytes.increment(bytes);

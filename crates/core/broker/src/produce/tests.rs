@@ -19,7 +19,8 @@ fn order(batches_max: u32) -> Arc<ResultSlots<u64>> {
 /// Batches whose tag is a multiple of five are refused.
 fn outcome(tag: u64) -> Result<CommittedBatch, At<ProduceBatchError>> {
     if tag.is_multiple_of(5) {
-        let (topic, partition) = (TopicName::new("t").unwrap(), PartitionIndex::new(0));
+        let topic = TopicName::new("t").unwrap();
+        let partition = PartitionIndex::new(0);
         return Err(At::new(
             &topic,
             partition,
@@ -185,7 +186,8 @@ impl Wake for WakeUps {
 #[tokio::test]
 async fn the_results_of_fifty_partitions_on_two_cores_wake_their_request_twice_at_most() {
     for first_core in [0, 1] {
-        let (order, mut slots) = (order(100), Vec::new());
+        let order = order(100);
+        let mut slots = Vec::new();
         // The last one belongs to the next request.
         for tag in 0..51 {
             slots.push(order.begin(tag, Acks::Quorum, None).await);

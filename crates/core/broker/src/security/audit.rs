@@ -59,7 +59,8 @@ impl AuditLog {
             return;
         };
         let key = &finding.key;
-        let (principal, detail) = (&key.principal, &key.detail);
+        let principal = &key.principal;
+        let detail = &key.detail;
         let host = key.host.map(tracing::field::display);
         let skipped = (skipped > 0).then_some(skipped);
         let event = match key.kind {
@@ -79,11 +80,9 @@ impl AuditLog {
         let Some((count, skipped)) = self.admit(&self.unverified, now) else {
             return;
         };
-        let (principal, host, api) = (
-            Principal::Anonymous,
-            origin.host.to_canonical(),
-            origin.listener,
-        );
+        let principal = Principal::Anonymous;
+        let host = origin.host.to_canonical();
+        let api = origin.listener;
         let skipped = (skipped > 0).then_some(skipped);
         tracing::info!(target: "audit", %principal, %host, api, detail = %error, count, skipped, "login failed");
     }
@@ -125,7 +124,8 @@ mod tests {
 
     #[test]
     fn a_finding_is_logged_at_once_and_then_once_a_minute_with_a_count() {
-        let (log, repeats) = (AuditLog::default(), AuditRepeats::default());
+        let log = AuditLog::default();
+        let repeats = AuditRepeats::default();
         let at = |millis| log.admit(&repeats, Timestamp::from_millis(millis));
         assert_eq!(at(5), Some((1, 0)));
         assert_eq!([at(6), at(60_004)], [None, None]);

@@ -146,7 +146,8 @@ impl Caller {
 
     /// The user's current tags and permissions.
     pub fn amqp_account(&self) -> Option<Arc<AmqpAccount>> {
-        let (name, applied) = (self.session.user()?, &self.session.security.applied);
+        let name = self.session.user()?;
+        let applied = &self.session.security.applied;
         applied.read(|view| Some(view.state.user(name)?.amqp.clone()))
     }
 

@@ -312,7 +312,9 @@ fn describe_token(kind: &str, token: &TokenRecord) -> String {
         let lifetime = at.as_millis().saturating_sub(token.created.as_millis());
         format!(", valid for {} s", lifetime / 1000)
     });
-    let (id, user, expiry) = (token.id(), &token.user, expiry.unwrap_or_default());
+    let id = token.id();
+    let user = &token.user;
+    let expiry = expiry.unwrap_or_default();
     format!("created {kind} {id} for user `{user}`{expiry}")
 }
 

@@ -61,7 +61,8 @@ impl AccessDenied {
     /// Explains why the rules do not allow `question`.
     pub(super) fn by_rules(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Self {
         let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
-        let (operation, resource) = (question.right().0, resource_of(question));
+        let operation = question.right().0;
+        let resource = resource_of(question);
         let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
         // Suggest no rule to an anonymous client that needs a user instead. Such a rule would admit every client, or
         // give all of them rights on the cluster.
@@ -269,7 +270,8 @@ fn command_with(verb: &str, rule: &AccessRule) -> Option<String> {
     let host = rule.host.map(host).unwrap_or_default();
     let grantee = grantee_argument(&rule.grantee);
     let grantee = shell_word(&grantee)?;
-    let (operation, kind) = (rule.operation, rule.resource_type);
+    let operation = rule.operation;
+    let kind = rule.resource_type;
     let command = format!("strand security {verb}{literal}{host} {grantee} {operation}");
     if kind == ResourceType::Cluster {
         return Some(format!("{command} {kind}"));
@@ -316,7 +318,8 @@ mod tests {
     }
 
     fn refusal_of(user: &str, resource: Resource<'_>) -> AccessDenied {
-        let (state, user) = (AccessState::default(), UserName::new(user).unwrap());
+        let state = AccessState::default();
+        let user = UserName::new(user).unwrap();
         let rights = ClientRights {
             state: &state,
             user: Some(&user),

@@ -31,7 +31,8 @@ impl ErrorTopicSources {
         let is = |operation| {
             question.kind == AccessQuestionKind::Operation(operation, ResourceType::Topic)
         };
-        let (mut topic, mut sources) = (question.name, Vec::new());
+        let mut topic = question.name;
+        let mut sources = Vec::new();
         let is_guarded = is(Operation::Read) || is(Operation::AlterConfigs);
         // A name that begins with a slash stands for something else, such as a queue.
         if !is_guarded || !topic.ends_with(SUFFIX) || topic.starts_with('/') {

@@ -77,7 +77,8 @@ impl Broker {
         let Some(verifier) = self.security.jwt.read().verifier.clone() else {
             return Ok(None);
         };
-        let (jwt, now) = (jwt.clone(), self.clock.now());
+        let jwt = jwt.clone();
+        let now = self.clock.now();
         let work = move || Some(verifier.verify(&jwt, now));
         self.security.logins.verify(origin.host, work).await
     }

@@ -88,7 +88,8 @@ impl Broker {
         };
         self.security.applied.read(|view| {
             let decide = |resource| view.state.decide(user, host, operation, resource);
-            let (own, of_cluster) = (decide(resource), decide(Resource::CLUSTER));
+            let own = decide(resource);
+            let of_cluster = decide(Resource::CLUSTER);
             // As in `ClientRights::allow`, a right on the cluster also allows the metrics and new topics.
             let is_covered = match (operation, resource.kind) {
                 (Operation::Describe, ResourceType::Topic) => {

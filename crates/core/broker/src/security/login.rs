@@ -292,7 +292,8 @@ impl Broker {
             Some((record, user)) if is_imported => Ok(UserLogin::with_password(user, record)),
             _ => login,
         };
-        let (name, tried) = (name.to_owned(), password.clone());
+        let name = name.to_owned();
+        let tried = password.clone();
         // An imported password takes the place of a decoy, so a failure takes as long as any other.
         let work = move || {
             let is_first = match &imported {

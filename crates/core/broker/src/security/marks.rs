@@ -51,7 +51,8 @@ pub(super) fn remove_marks(
         let Some(mark) = rule.topics_only_mark() else {
             continue;
         };
-        let (has_rule, has_mark) = (state.has_rule(rule), state.has_rule(&mark));
+        let has_rule = state.has_rule(rule);
+        let has_mark = state.has_rule(&mark);
         if add.contains(&mark) {
             counts.added += u64::from(!has_rule && !has_mark);
         } else if has_mark {

@@ -39,7 +39,9 @@ fn prefixes_within(pattern: &str, groups_left: usize) -> Option<Vec<String>> {
 /// Splits at each `|` outside groups and classes. `None` if parentheses are unbalanced or a class is not simple.
 fn alternatives(pattern: &str) -> Option<Vec<&str>> {
     let mut found = Vec::new();
-    let (mut start, mut depth, mut is_in_class) = (0, 0_usize, false);
+    let mut start = 0;
+    let mut depth = 0_usize;
+    let mut is_in_class = false;
     let mut characters = pattern.char_indices();
     while let Some((at, character)) = characters.next() {
         let rest = pattern.get(at..)?;

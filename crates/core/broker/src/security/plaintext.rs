@@ -29,7 +29,8 @@ impl BrokerSecurity {
     pub(super) fn note_sent_secret(&self, origin: &ClientOrigin, login: &mut UserLogin) {
         if !self.is_protected(origin) {
             login.ends_when_closed = true;
-            let (principal, listener) = (Principal::User(login.user.clone()), origin.listener);
+            let principal = Principal::User(login.user.clone());
+            let listener = origin.listener;
             let detail = format!("send a password or token over {listener} without TLS");
             self.observe(FindingKind::NotAllowed, principal, origin, detail, REMEDY);
         }
@@ -43,7 +44,8 @@ impl BrokerSecurity {
         detail: String,
         remedy: &str,
     ) {
-        let (host, now) = (Some(origin.host.to_canonical()), self.clock.now());
+        let host = Some(origin.host.to_canonical());
+        let now = self.clock.now();
         let key = FindingKey {
             kind,
             principal,

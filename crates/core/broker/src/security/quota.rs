@@ -154,7 +154,8 @@ mod tests {
 
     #[test]
     fn invented_client_ids_neither_grow_the_table_nor_clear_a_debt() {
-        let (buckets, now) = (QuotaBuckets::default(), Instant::now());
+        let buckets = QuotaBuckets::default();
+        let now = Instant::now();
         let each_client = QuotaEntity {
             user: None,
             client_id: Some(QuotaName::Default),

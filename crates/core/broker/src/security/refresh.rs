@@ -64,7 +64,8 @@ mod tests {
 
     #[tokio::test]
     async fn logins_that_arrive_during_a_refresh_share_the_next_one() {
-        let (shared, leader) = (SharedRefresh::default(), Semaphore::new(0));
+        let shared = SharedRefresh::default();
+        let leader = Semaphore::new(0);
         let mut logins: Vec<_> = (0..20)
             .map(|_| Box::pin(shared.after_now(async { drop(leader.acquire().await) })))
             .collect();

@@ -89,7 +89,8 @@ impl SaslExchange {
 
     async fn advance(&mut self, message: &[u8]) -> Result<SaslStep, LoginFailure> {
         let expected = std::mem::replace(&mut self.expected, SaslExpectation::Nothing);
-        let (broker, origin) = (&self.broker, &self.origin);
+        let broker = &self.broker;
+        let origin = &self.origin;
         if broker.security.applied.stamp().awaits_registration() {
             return Err(LoginError::NotJoined.into());
         }

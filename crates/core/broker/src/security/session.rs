@@ -224,7 +224,8 @@ impl ClientSession {
             return Ok(false);
         };
         drop(cache);
-        let (security, now) = (&self.security, self.security.clock.now());
+        let security = &self.security;
+        let now = self.security.clock.now();
         finding.count(now);
         if !stamp.is_closed() {
             security.meters.would_refuse.increment(1);

@@ -16,7 +16,8 @@ impl Broker {
     /// One sentence for each rule or user that does less, or more, than it seems to. After 100 warnings, a final entry
     /// counts the rest.
     pub fn access_warnings(&self) -> Vec<String> {
-        let (state, has_issuer) = (self.access_state(), self.has_jwt_issuer());
+        let state = self.access_state();
+        let has_issuer = self.has_jwt_issuer();
         let mut previous = None;
         let of_rules = state.rules_after(None).flat_map(|rule| {
             let is_first = previous.replace(&rule.grantee) != Some(&rule.grantee);

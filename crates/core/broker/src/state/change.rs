@@ -200,7 +200,8 @@ impl Broker {
 
     /// Waits until `holds` is true of the locally applied metadata. Returns false on a timeout.
     pub(crate) async fn await_metadata(&self, within: Duration, holds: impl Fn() -> bool) -> bool {
-        let (mut applied, deadline) = (self.metadata.applied(), Instant::now() + within);
+        let mut applied = self.metadata.applied();
+        let deadline = Instant::now() + within;
         loop {
             applied.mark_unchanged();
             if holds() {

@@ -52,7 +52,8 @@ impl Broker {
                 self.refresh_metadata().await;
             }
             let topic = self.state(|state| state.require_topic(name).cloned())?;
-            let (before, mut set) = (topic.describe_configs(), set.clone());
+            let before = topic.describe_configs();
+            let mut set = set.clone();
             for (config, edit) in lists {
                 let known = before.iter().find(|known| known.name == config);
                 let list = edit.applied_to(known.map_or("", |known| &known.value));
@@ -129,7 +130,8 @@ impl ConfigListEdit {
             words.filter(|word| !word.is_empty()).collect()
         }
         let (Self::Append(words) | Self::Subtract(words)) = self;
-        let (mut list, named) = (split(list), split(words));
+        let mut list = split(list);
+        let named = split(words);
         list.retain(|word| !named.contains(word));
         if matches!(self, Self::Append(_)) {
             list.extend(named);

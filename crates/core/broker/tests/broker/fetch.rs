@@ -29,7 +29,8 @@ async fn offsets_outside_the_log_are_refused_with_its_ends() {
         .delete_records(&name("t"), PartitionIndex::new(0), Some(Offset::new(4)))
         .await
         .unwrap();
-    let (topic, partition) = (name("t"), PartitionIndex::new(0));
+    let topic = name("t");
+    let partition = PartitionIndex::new(0);
     let below = node.fetch("t", 3).await.partitions.remove(0).unwrap_err();
     assert_eq!(
         below,

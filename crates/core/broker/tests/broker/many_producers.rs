@@ -66,7 +66,8 @@ async fn the_brokers_own_producers_pass_the_limit() {
     let node = full(SimulatedDisk::new(1).mount()).await;
     let (mut session, mut results) = node.broker.produce_session();
     session.set_of_broker();
-    let (topic, mut taken) = (name("a"), Vec::new());
+    let topic = name("a");
+    let mut taken = Vec::new();
     let submitted = session.submit(&topic, partition(0), of(3, 0), Acks::Quorum, ());
     submitted.await;
     results.next_ready(&mut taken).await;

@@ -11,7 +11,8 @@ use crate::{node, node_with};
 /// The refusal of one batch, in a session of its own.
 async fn refusal(broker: &Arc<Broker>, index: u32) -> At<ProduceBatchError> {
     let (mut session, mut results) = broker.produce_session();
-    let (topic, batch) = (name("t"), batch(&["v"]));
+    let topic = name("t");
+    let batch = batch(&["v"]);
     let submit = session.submit(&topic, partition(index), batch, Acks::Quorum, ());
     submit.await;
     let mut taken = Vec::new();
@@ -276,7 +277,8 @@ async fn a_broker_that_has_stopped_refuses() {
 async fn an_idle_session_does_not_keep_the_log_of_a_deleted_topic() {
     let node = node().await;
     let (mut session, mut results) = node.broker.produce_session();
-    let (topic, batch) = (name("t"), batch(&["v"]));
+    let topic = name("t");
+    let batch = batch(&["v"]);
     let submit = session.submit(&topic, partition(0), batch, Acks::Quorum, ());
     submit.await;
     results.next_ready(&mut Vec::new()).await;

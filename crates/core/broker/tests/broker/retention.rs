@@ -81,7 +81,8 @@ async fn a_new_log_start_does_not_make_the_remaining_records_young_again() {
     node.create("t", 1, &[("retention.ms", "3600000")]).await;
     fill(&node, 3).await;
     node.clock.advance(Duration::from_secs(3599));
-    let (topic, before) = (name("t"), Some(Offset::new(1)));
+    let topic = name("t");
+    let before = Some(Offset::new(1));
     let deleted = node.broker.delete_records(&topic, partition(0), before);
     deleted.await.unwrap();
     node.clock.advance(Duration::from_secs(2));

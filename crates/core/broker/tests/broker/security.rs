@@ -52,7 +52,8 @@ pub(crate) fn certified(name: &str) -> ClientOrigin {
 }
 
 fn certified_until(name: &str, expires: Timestamp) -> ClientOrigin {
-    let (name, serial) = (user(name), None);
+    let name = user(name);
+    let serial = None;
     ClientOrigin {
         certificate: Some(ClientCertificate::User {
             name,
@@ -96,7 +97,8 @@ fn allow(grantee: &str, operation: Operation, name: &str) -> AccessRule {
 }
 
 async fn add_rule(broker: &Arc<Broker>, rule: AccessRule) {
-    let (add, remove) = (vec![rule], Vec::new());
+    let add = vec![rule];
+    let remove = Vec::new();
     change(broker, AccessChange::UpdateRules { add, remove }).await;
 }
 

@@ -204,7 +204,8 @@ async fn a_recreated_topic_never_sees_old_records_or_files() {
 async fn records_are_deleted_up_to_the_high_watermark_and_no_further() {
     let node = node().await;
     node.produce_values("t", numbered("v", 10)).await;
-    let (topic, partition) = (name("t"), PartitionIndex::new(0));
+    let topic = name("t");
+    let partition = PartitionIndex::new(0);
     let delete = |before| node.broker.delete_records(&topic, partition, before);
     assert_eq!(delete(Some(Offset::new(3))).await, Ok(Offset::new(3)));
     assert_eq!(node.values("t").await, numbered("v", 10)[3..]);

@@ -113,10 +113,8 @@ fn added_partitions_are_opened_beside_those_there_are() {
         )
         .unwrap();
     let second = step(&first.topics, &state);
-    let (old, new) = (
-        &first.topics[&name("a")].slots,
-        &second.topics[&name("a")].slots,
-    );
+    let old = &first.topics[&name("a")].slots;
+    let new = &second.topics[&name("a")].slots;
     assert_eq!(new.len(), 5);
     assert!(
         old.iter()

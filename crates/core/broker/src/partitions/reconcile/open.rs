@@ -153,7 +153,8 @@ async fn open_as(broker: &Broker, wanted: &ToOpen, start: GroupStart) -> bool {
 
 /// Records why opening failed, and starts a repair if other replicas can fix the damage. False if it should be retried.
 async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool {
-    let (topic, partition) = (wanted.topic.topic.name(), wanted.partition);
+    let topic = wanted.topic.topic.name();
+    let partition = wanted.partition;
     if let OpenGroupError::InDoubt { since, state } = error {
         wait_in_doubt(broker, wanted, since, state);
         return false;
@@ -188,7 +189,8 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
 
 /// Marks the replica as in doubt, and leaves it closed until it is readmitted or its loss is accepted.
 fn wait_in_doubt(broker: &Broker, wanted: &ToOpen, since: u64, state: String) {
-    let (topic, partition) = (wanted.topic.topic.name(), wanted.partition);
+    let topic = wanted.topic.topic.name();
+    let partition = wanted.partition;
     await_readmission(broker, &wanted.topic, partition, since);
     let error = PartitionError::InDoubt {
         since,

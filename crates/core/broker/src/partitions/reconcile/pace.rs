@@ -24,7 +24,8 @@ const ELECTION_POLL: Duration = Duration::from_millis(10);
 /// Opens the partitions; false if one must be retried.
 pub(super) async fn open_all(broker: &Broker, mut opening: Vec<ToOpen>, is_paced: bool) -> bool {
     let at_a_time = broker.settings().parallel_opens_max.max(1);
-    let (opens, window) = (&Semaphore::new(at_a_time), at_a_time * ELECTIONS_PER_OPEN);
+    let opens = &Semaphore::new(at_a_time);
+    let window = at_a_time * ELECTIONS_PER_OPEN;
     opening.sort_by_key(ToOpen::group);
     // The last `window` partitions need not wait for their elections, because no partition is queued behind them.
     let paced = usize::from(is_paced) * opening.len().saturating_sub(window);

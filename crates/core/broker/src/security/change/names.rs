@@ -26,7 +26,8 @@ impl Broker {
             Grantee::Everyone | Grantee::Anonymous => {}
         }
         refuse_for(rule.flaw_of_name_or_host())?;
-        let (kind, name) = (rule.resource_type, rule.name.as_str());
+        let kind = rule.resource_type;
+        let name = rule.name.as_str();
         let queueing = AmqpResource::of(Resource { kind, name });
         let (noun, name) = queueing.map_or((kind.as_str(), name), |it| (it.noun, it.name));
         match rule.pattern {

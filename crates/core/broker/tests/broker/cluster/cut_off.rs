@@ -73,7 +73,8 @@ async fn only_the_brokers_at_a_cut_link_send_clients_on_and_only_after_an_electi
 async fn a_coordinator_that_is_cut_off_ends_the_requests_that_wait_in_it() {
     let stage = Stage::calm(3).await;
     stage.create(0, "t", 3, 3).await;
-    let (group, member) = (GroupName::new("g").unwrap(), MemberId::new("a").unwrap());
+    let group = GroupName::new("g").unwrap();
+    let member = MemberId::new("a").unwrap();
     let hour = 60 * 60 * 1_000;
     let settings = MemberSettings {
         subscription: TopicSubscription {
@@ -109,7 +110,8 @@ async fn a_batch_does_not_overtake_one_whose_request_timed_out() {
     let leader = stage.leader("t").await;
     let (mut session, mut results) = stage.broker(leader).produce_session();
     let mut submit = async |base_sequence| {
-        let (mut batch, id) = (batch(&["v"]), ProducerId::new(7));
+        let mut batch = batch(&["v"]);
+        let id = ProducerId::new(7);
         batch.set_producer(ProducerStamp {
             id,
             epoch: 0,
@@ -164,7 +166,8 @@ async fn a_leader_that_is_cut_off_does_not_judge_which_records_there_are_to_dele
     let leader = stage.leader("t").await;
     stage.cut_off(leader);
     // It still believes that it leads; its successor may have records.
-    let (broker, topic) = (stage.broker(leader), name("t"));
+    let broker = stage.broker(leader);
+    let topic = name("t");
     for before in [None, Some(Offset::new(1))] {
         let deleted = broker.delete_records(&topic, partition(0), before).await;
         let error = deleted.unwrap_err().error;

@@ -142,7 +142,8 @@ async fn a_broker_that_leaves_is_not_succeeded_as_a_voter_by_one_that_is_away() 
 async fn a_decommission_is_refused_until_the_others_can_take_the_replicas() {
     let mut stage = Stage::with_settings(3, |settings| settings.replicas_max = 4).await;
     stage.create(0, "t", 9, 1).await;
-    let (broker, leaver) = (stage.broker(0).clone(), BrokerId::new(2));
+    let broker = stage.broker(0).clone();
+    let leaver = BrokerId::new(2);
     let is_refused =
         |outcome| matches!(outcome, Err(ChangeError::TooManyReplicas { limit: 4, .. }));
     eventually("the preview refuses", async || {
@@ -169,7 +170,8 @@ async fn a_dead_broker_that_is_decommissioned_holds_its_only_copies_and_must_ret
     stage.create(0, "one", 3, 1).await;
     // The leader of one of these stays, and loses its quorum.
     stage.create(0, "two", 3, 2).await;
-    let (broker, dead) = (stage.broker(0).clone(), BrokerId::new(2));
+    let broker = stage.broker(0).clone();
+    let dead = BrokerId::new(2);
     let held = broker.describe_cluster().brokers[2].replicas;
     stage.kill(2).await;
     let all_wait = |moves: Vec<broker::ReplicaMove>| {
@@ -266,7 +268,8 @@ async fn a_new_broker_gets_its_share_when_the_cluster_is_rebalanced() {
 async fn previews_change_nothing_and_tell_what_would_happen() {
     let mut stage = Stage::of(3).await;
     stage.create(0, "t", 6, 3).await;
-    let (broker, leaver) = (stage.broker(0).clone(), BrokerId::new(1));
+    let broker = stage.broker(0).clone();
+    let leaver = BrokerId::new(1);
     let refused = broker.decommission(leaver).await.unwrap_err();
     assert_eq!(broker.preview_decommission(leaver), Err(refused));
     eventually("all its leaderships could move", async || {

@@ -10,12 +10,14 @@ const LIST: &str = "leader.replication.throttled.replicas";
 
 #[tokio::test]
 async fn no_edit_of_a_list_config_is_lost() {
-    let (stage, topic) = (Stage::calm(3).await, name("t"));
+    let stage = Stage::calm(3).await;
+    let topic = name("t");
     stage.create(0, "t", 1, 3).await;
     let edit = async |broker: u32, edit: ConfigListEdit| {
         let lists = BTreeMap::from([(LIST.to_owned(), edit)]);
         eventually("the edit is stored", async || {
-            let (set, remove) = (BTreeMap::new(), BTreeSet::new());
+            let set = BTreeMap::new();
+            let remove = BTreeSet::new();
             let edited = (stage.broker(broker)).edit_topic(&topic, set, remove, &lists, false);
             edited.await.is_ok()
         })

@@ -7,12 +7,14 @@ use model::{BrokerId, GroupName, Offset, PartitionIndex};
 #[tokio::test]
 async fn a_coordinator_without_a_replica_notices_a_jump_over_deleted_records() {
     let stage = Stage::calm(3).await;
-    let (group, topic) = (GroupName::new("slow").unwrap(), name("t"));
+    let group = GroupName::new("slow").unwrap();
+    let topic = name("t");
     let partition = PartitionIndex::new(0);
     let elected = async || stage.broker(0).coordinator_of(&group);
     let at = eventually_some("a coordinator", elected).await;
     let holder = (at.get() + 1) % 3;
-    let (coordinator, leader) = (stage.broker(at.get()), stage.broker(holder));
+    let coordinator = stage.broker(at.get());
+    let leader = stage.broker(holder);
     let wanted = CreateTopic {
         name: topic.clone(),
         partitions: None,

@@ -202,7 +202,8 @@ async fn a_leadership_is_handed_over_on_request() {
     let replicas = stage.replicas(0, "t", 0);
     let other = *replicas.iter().find(|broker| **broker != leader).unwrap();
     let stranger = (0..3).find(|broker| !replicas.contains(broker)).unwrap();
-    let (topic, to) = (name("t"), Some(BrokerId::new(other)));
+    let topic = name("t");
+    let to = Some(BrokerId::new(other));
     let refused = stage
         .broker(other)
         .transfer_leadership(&topic, partition(0), to)

@@ -76,7 +76,8 @@ async fn after_a_power_cut_of_all_an_operator_accepts_the_loss_of_page_cache_top
     assert!(reason.contains(remedy), "{reason}");
     assert_eq!(stage.broker(0).describe_cluster().in_doubt, 1);
     assert_eq!(stage.broker(0).stats().in_doubt, 1);
-    let (lax, strict) = (name("lax"), name("strict"));
+    let lax = name("lax");
+    let strict = name("strict");
     let refused = stage.broker(0).accept_loss(&strict, None, false);
     assert!(matches!(
         refused.await,
@@ -119,7 +120,8 @@ async fn a_leader_that_is_back_in_doubt_is_no_leader_for_the_replica_that_rememb
     create_lax(&stage).await;
     stage.produce_values("lax", numbered("v", 3)).await;
     let leader = stage.leader("lax").await;
-    let (other, witness) = ((leader + 1) % 3, (leader + 2) % 3);
+    let other = (leader + 1) % 3;
+    let witness = (leader + 2) % 3;
     for broker in [other, leader] {
         stage.cut_power(broker).await;
     }

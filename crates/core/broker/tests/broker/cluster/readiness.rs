@@ -202,7 +202,8 @@ async fn disks_may_be_replaced_one_after_the_other_as_soon_as_all_are_ready() {
 #[tokio::test]
 async fn a_voter_of_half_the_metadata_is_unready_until_a_new_leader_finishes_the_change() {
     let mut stage = Stage::calm(2).await;
-    let (leader, gossip) = (stage.controller().await, stage.gossip.clone());
+    let leader = stage.controller().await;
+    let gossip = stage.gossip.clone();
     let hide_only = |broker: Option<u32>| {
         *gossip.hidden.lock() = broker.map(BrokerId::new).into_iter().collect();
     };

@@ -187,7 +187,8 @@ async fn nothing_is_deleted_by_configs_that_were_changed_while_a_broker_was_away
     let others: Vec<u32> = (0..5).filter(|one| !replicas.contains(one)).collect();
     let set = async |stage: &Stage, value: &str| {
         let set = BTreeMap::from([("retention.ms".to_owned(), value.to_owned())]);
-        let (broker, topic) = (stage.broker(others[0]), name("t"));
+        let broker = stage.broker(others[0]);
+        let topic = name("t");
         let updated = broker.update_topic(&topic, set, BTreeSet::new(), false);
         updated.await.unwrap();
     };

@@ -9,7 +9,8 @@ use crate::security::{certified, change, origin, plain, put_user, user, with_key
 async fn a_user_or_token_created_on_one_broker_logs_in_on_the_others_at_once() {
     let mut stage = Stage::of(3).await;
     for via in 0..3 {
-        let (here, name) = (stage.broker(via), format!("user-{via}"));
+        let here = stage.broker(via);
+        let name = format!("user-{via}");
         let [next, last] = [1, 2].map(|step| stage.broker((via + step) % 3));
         put_user(here, &name, Some("right")).await;
         plain(next, &name, "right").await.unwrap();

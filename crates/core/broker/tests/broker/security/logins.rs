@@ -51,7 +51,8 @@ async fn scram(
     let fields: Vec<&str> = challenge.split(',').map(|field| &field[2..]).collect();
     let salt = BASE64_STANDARD.decode(fields[1]).unwrap();
     let iterations: NonZeroU32 = fields[2].parse().unwrap();
-    let (algorithm, mut salted) = (pbkdf2::PBKDF2_HMAC_SHA256, [0; 32]);
+    let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
+    let mut salted = [0; 32];
     pbkdf2::derive(
         algorithm,
         iterations,
@@ -101,7 +102,8 @@ async fn an_unknown_user_looks_like_a_wrong_password() {
 #[tokio::test]
 async fn a_session_ends_with_what_it_logged_in_by_and_with_its_user() {
     let node = start(with_key(true)).await;
-    let (broker, admin) = (&node.broker, node.broker.admin_caller());
+    let broker = &node.broker;
+    let admin = node.broker.admin_caller();
     put_user(broker, "app", Some("old")).await;
     let (token, secret) = broker
         .create_token(&admin, user("app"), None)
@@ -136,11 +138,13 @@ async fn sessions_expire_with_their_token_and_only_sasl_ones_by_the_setting() {
         ..with_key(true)
     })
     .await;
-    let (broker, admin) = (&node.broker, node.broker.admin_caller());
+    let broker = &node.broker;
+    let admin = node.broker.admin_caller();
     put_user(broker, "app", Some("right")).await;
     let created = broker.create_token(&admin, user("app"), Some(MINUTE)).await;
     let (_, secret) = created.unwrap();
-    let (logins, header) = (HeaderLogins::new(origin(true)), basic("app", "right"));
+    let logins = HeaderLogins::new(origin(true));
+    let header = basic("app", "right");
     let sessions = [
         bearer(broker, secret.expose()).await.unwrap(),
         plain(broker, "app", "right").await.unwrap(),
@@ -187,7 +191,8 @@ async fn a_session_ends_when_its_certificate_expires() {
     let broker = &node.broker;
     put_user(broker, "app", None).await;
     let from = certified_until("app", START.plus(MINUTE));
-    let (session, logins) = (broker.caller(&from), HeaderLogins::new(from));
+    let session = broker.caller(&from);
+    let logins = HeaderLogins::new(from);
     let call = logins.caller(broker, None, "Fetch").await.unwrap();
     assert_eq!(*call.principal(), app());
     assert!(!has_ended(&session));
@@ -276,7 +281,8 @@ async fn a_bad_header_is_anonymous_in_an_open_cluster_and_fails_in_a_closed_one(
 async fn more_first_calls_than_the_login_queue_holds_share_one_verification() {
     let node = start(with_key(true)).await;
     put_user(&node.broker, "app", Some("right")).await;
-    let (logins, header) = (HeaderLogins::new(origin(true)), basic("app", "right"));
+    let logins = HeaderLogins::new(origin(true));
+    let header = basic("app", "right");
     let calls = (0..3000).map(|_| logins.caller(&node.broker, Some(&header), "Fetch"));
     for caller in join_all(calls).await {
         assert_eq!(*caller.unwrap().principal(), app());
@@ -297,7 +303,8 @@ async fn a_basic_header_logs_in_a_user_whose_name_has_colons() {
         put_user(broker, name, Some(password)).await;
     }
     let principal = async |name, password| {
-        let (logins, header) = (HeaderLogins::new(origin(true)), basic(name, password));
+        let logins = HeaderLogins::new(origin(true));
+        let header = basic(name, password);
         let caller = logins.caller(broker, Some(&header), "Fetch").await;
         caller.map(|caller| caller.principal().clone())
     };

@@ -28,7 +28,8 @@ async fn a_closed_cluster_takes_a_plaintext_password_only_with_the_setting_that_
     let broker = &node.broker;
     put_user(broker, "app", Some("right")).await;
     let log_in = async |password| {
-        let (logins, header) = (HeaderLogins::new(origin(false)), basic("app", password));
+        let logins = HeaderLogins::new(origin(false));
+        let header = basic("app", password);
         logins.caller(broker, Some(&header), "Fetch").await
     };
     let refusal = log_in("right").await.unwrap_err().to_string();

@@ -25,7 +25,8 @@ async fn set(broker: &Arc<Broker>, entity: QuotaEntity, key: QuotaKey, rate: Opt
 #[tokio::test]
 async fn the_entity_that_matches_decides_who_shares_a_quota_and_changes_apply_at_once() {
     let (node, app) = closed_with_app().await;
-    let (broker, key) = (&node.broker, QuotaKey::ProduceBytes);
+    let broker = &node.broker;
+    let key = QuotaKey::ProduceBytes;
     put_user(broker, "other", None).await;
     let [again, other] = ["app", "other"].map(|name| broker.caller(&certified(name)));
     let is_throttled = |caller: &Caller, id: &str| !caller.charge(id, key, 0).is_zero();

@@ -32,7 +32,8 @@ pub(super) async fn produce_as(
 ) -> Result<(), ProduceBatchError> {
     let (mut session, mut results) = node.broker.produce_session::<u64>();
     session.set_caller(caller.clone(), "client");
-    let (topic, first) = (name(topic), PartitionIndex::new(0));
+    let topic = name(topic);
+    let first = PartitionIndex::new(0);
     session
         .submit(&topic, first, batch(&["v"]), Acks::Quorum, 0)
         .await;
@@ -110,7 +111,8 @@ async fn the_next_check_sees_a_changed_rule_or_role() {
     assert_eq!(app.roles().len(), 1);
 
     let mut deny = allow("User:*", Read, "orders");
-    (deny.permission, deny.host) = (Permission::Deny, app.host());
+    deny.permission = Permission::Deny;
+    deny.host = app.host();
     add_rule(broker, deny).await;
     let refused = app.check(Read, ORDERS).unwrap_err().to_string();
     let remedy = "revoke --deny --host 192.0.2.1 everyone read topic orders";

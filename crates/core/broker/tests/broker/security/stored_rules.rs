@@ -18,7 +18,8 @@ async fn a_rule_and_its_mark_count_as_one_and_leave_together() {
     let rule = allow("User:app", Operation::Read, "*");
     let mark = rule.topics_only_mark().unwrap();
     let caller = broker.caller(&certified("app"));
-    let (both, alone) = (vec![rule.clone(), mark.clone()], vec![rule]);
+    let both = vec![rule.clone(), mark.clone()];
+    let alone = vec![rule];
     // What is added and removed, the counts, and whether a topic and a queue may be read.
     for (add, remove, counts, may) in [
         (&both, &vec![], (1, 0), [true, false]),
@@ -27,7 +28,8 @@ async fn a_rule_and_its_mark_count_as_one_and_leave_together() {
         (&both, &vec![], (1, 0), [true, false]),
         (&vec![], &alone, (0, 1), [false, false]),
     ] {
-        let (add, remove) = (add.clone(), remove.clone());
+        let add = add.clone();
+        let remove = remove.clone();
         let changed = change(broker, AccessChange::UpdateRules { add, remove }).await;
         assert_eq!((changed.added, changed.removed), counts);
         let names = ["orders", "/queues/mail"].map(Resource::topic);
@@ -87,7 +89,8 @@ async fn stored_rules_and_passwords_that_mislead_are_listed() {
         on_cluster("Role:admins", Operation::All),
     ] {
         // Earlier releases stored rules without checking their names.
-        let (add, remove) = (vec![rule], Vec::new());
+        let add = vec![rule];
+        let remove = Vec::new();
         let command = metadata::Command::ChangeAccess(AccessChange::UpdateRules { add, remove });
         broker.change(command).await.unwrap();
     }
