@@ -106,9 +106,9 @@ impl QueueService {
             true => QueueOperation::RedriveWithinLimits(Some(runs)),
             false => QueueOperation::Redrive(Some(runs)),
         };
-        let ticket = self.queue_link(log).submit(queue, operation);
-        ticket.wait().await;
-        let (messages, is_full) = match ticket.reply()? {
+        let pending = self.queue_link(log).submit(queue, operation);
+        pending.wait().await;
+        let (messages, is_full) = match pending.reply()? {
             OperationReply::Count(count) => (count, false),
             OperationReply::Redriven { count, is_full } => (count, is_full),
             OperationReply::Refused(refusal) => return Err(refused(queue, refusal)),

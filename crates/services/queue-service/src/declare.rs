@@ -117,7 +117,7 @@ impl QueueService {
         declaration: QueueDeclaration,
         wanted: WantedStorage,
     ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
-        let storage = self.provide_storage(wanted).boxed().await?;
+        let storage = self.storage_to_declare(wanted).boxed().await?;
         let path = declaration.path.clone();
         let change = TopologyChange::DeclareQueue {
             declaration,
@@ -171,7 +171,8 @@ impl QueueService {
         Ok(false)
     }
 
-    async fn provide_storage(
+    /// The storage to name in a [`TopologyChange::DeclareQueue`]. Enables queues, and creates a stream's own topic.
+    async fn storage_to_declare(
         self: &Arc<Self>,
         wanted: WantedStorage,
     ) -> Result<QueueStorage, QueueError> {
@@ -179,8 +180,7 @@ impl QueueService {
         Ok(match wanted {
             WantedStorage::List => {
                 let logs = self.queue_logs().ok_or_else(not_enabled_here)?;
-                let log = PartitionIndex::new(logs.partitions);
-                QueueStorage::List { log }
+                unplaced_list(logs.partitions)
             }
             WantedStorage::Window { topic, start } => {
                 let (id, logs) = self.admit_reader(&topic).await?;
@@ -314,11 +314,19 @@ impl QueueService {
     }
 }
 
+/// The storage of a list that has no log yet. Only in a [`TopologyChange::DeclareQueue`], the field `log` holds the
+/// *number* of queue logs, not an index. The topology chooses one of them when it applies the change.
+fn unplaced_list(log_count: u32) -> QueueStorage {
+    QueueStorage::List {
+        log: PartitionIndex::new(log_count),
+    }
+}
+
 /// Turns a random id into one that identifies a stream's own topic: its second half is computed from its first. The
 /// chance that another topic's id has this form is 2^-64.
 fn stream_topic_id(random: TopicId) -> TopicId {
     const FACTOR: u64 = u64::from_be_bytes(*b"streams!");
     let first = (u128::from_be_bytes(*random.as_bytes()) >> 64) as u64;
-    let marked = (u128::from(first) << 64) | u128::from(first.wrapping_mul(FACTOR));
-    TopicId::from_bytes(marked.to_be_bytes())
+    let tagged = (u128::from(first) << 64) | u128::from(first.wrapping_mul(FACTOR));
+    TopicId::from_bytes(tagged.to_be_bytes())
 }

@@ -16,7 +16,7 @@ use model::Offset;
 use model::batch::{Record, RecordHeader};
 use topology::{AmqpMessage, IMPORT_HEADER, Publication, QueueDefinition, QueueStorage};
 
-use crate::logs::{LogPoint, QueueLogId, RoundTicket, record_bytes};
+use crate::logs::{LogPoint, PendingReply, QueueLogId, record_bytes};
 use crate::operate::{deleted, is_stream};
 use crate::publish::check;
 use crate::{QueueError, QueueService};
@@ -68,9 +68,9 @@ impl QueueService {
                         value: Some(format!("{offset} {checksum} {source}").into()),
                     });
                 }
-                for ticket in self.write_chunk(queue, &fitting[stored..end]).await? {
-                    ticket.wait().await;
-                    ticket.stored()?;
+                for pending in self.write_chunk(queue, &fitting[stored..end]).await? {
+                    pending.wait().await;
+                    pending.stored()?;
                     stored += 1;
                 }
             }
@@ -84,12 +84,12 @@ impl QueueService {
         }
     }
 
-    /// Returns a ticket for each message.
+    /// Returns a pending reply for each message.
     async fn write_chunk(
         self: &Arc<Self>,
         queue: &QueueDefinition,
         chunk: &[Publication],
-    ) -> Result<Vec<RoundTicket>, QueueError> {
+    ) -> Result<Vec<PendingReply>, QueueError> {
         let QueueStorage::List { log } = queue.storage else {
             return self.append_together(&self.only_log(queue)?, chunk).await;
         };

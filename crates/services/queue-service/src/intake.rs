@@ -20,7 +20,7 @@ use queues::{EnqueueRun, OperationReply, QueueNumber, QueueOperation};
 use tokio::time::{Instant, sleep};
 use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
 
-use crate::logs::RoundTicket;
+use crate::logs::PendingReply;
 use crate::{QueueError, QueueService};
 
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -195,9 +195,9 @@ fn moving_mark(mark: Offset, to: Offset) -> QueueOperation {
     QueueOperation::EnqueueOnce { mark, first, run }
 }
 
-async fn mark_after(ticket: RoundTicket) -> Result<Offset, QueueError> {
-    ticket.wait().await;
-    match ticket.reply()? {
+async fn mark_after(pending: PendingReply) -> Result<Offset, QueueError> {
+    pending.wait().await;
+    match pending.reply()? {
         OperationReply::Count(mark) => Ok(Offset::new(mark)),
         reply => Err(QueueError::unavailable(format!(
             "the queue's log replied {reply:?}"

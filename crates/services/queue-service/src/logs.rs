@@ -53,7 +53,7 @@ use topology::{QueueDefinition, QueueStorage};
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
-pub(crate) use pending::RoundTicket;
+pub(crate) use pending::PendingReply;
 pub(crate) use protocol::{LogPoint, PeekQuery};
 pub(crate) use records::{payload_bytes, record_bytes};
 pub use requests::DeadLetter;
@@ -115,7 +115,7 @@ pub(crate) struct QueueLogs {
     appenders: append::TopicAppenders,
     led: Mutex<BTreeMap<QueueLogKey, Arc<leader::LedLog>>>,
     turns: service::ProposalTurns,
-    batches: cache::MarkedBatches,
+    batches: cache::BatchCache,
 }
 
 impl QueueService {

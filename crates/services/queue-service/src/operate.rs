@@ -48,11 +48,11 @@ impl QueueService {
         operations: Vec<(QueueLogId, QueueOperation)>,
     ) -> Result<u64, QueueError> {
         let submit = |(log, operation)| self.queue_link(&log).submit(queue, operation);
-        let tickets: Vec<_> = operations.into_iter().map(submit).collect();
+        let pending_replies: Vec<_> = operations.into_iter().map(submit).collect();
         let mut total = 0;
-        for ticket in tickets {
-            ticket.wait().await;
-            match ticket.reply()? {
+        for pending in pending_replies {
+            pending.wait().await;
+            match pending.reply()? {
                 OperationReply::Count(count) => total += count,
                 OperationReply::Refused(refusal) => return Err(refused(queue, refusal)),
                 _ => {}

@@ -44,7 +44,7 @@ async fn sweep(service: &Arc<QueueService>) {
     let mut unreachable = BTreeMap::new();
     let unreachable_max = service.broker.settings().queue_session_timeout;
     // The versions of the metadata and the topology at which the check of windows and streams last found nothing to do.
-    let mut settled = None;
+    let mut checked_versions = None;
     loop {
         let owners: Vec<_> = service.topology(|known| known.owners().collect());
         let leads = group.serves();
@@ -65,7 +65,7 @@ async fn sweep(service: &Arc<QueueService>) {
         }
         let metadata_version = *service.broker.watch_metadata().borrow();
         let versions = Some((metadata_version, service.topology(Topology::version)));
-        let checks_topics = leads && settled != versions;
+        let checks_topics = leads && checked_versions != versions;
         if checks_topics {
             orphans.extend(without_topic(service));
         }
@@ -77,7 +77,7 @@ async fn sweep(service: &Arc<QueueService>) {
         }
         if checks_topics {
             match stream_limits::raise_defaults(service).await {
-                Ok(0) if orphans.is_empty() => settled = versions,
+                Ok(0) if orphans.is_empty() => checked_versions = versions,
                 Ok(_) => {}
                 Err(error) => {
                     tracing::debug!(%error, "the size limit of a stream is not raised, retrying");

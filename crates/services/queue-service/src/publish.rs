@@ -9,7 +9,7 @@ use model::partitioner::partition_for_key;
 use model::{PartitionIndex, SpacePriority};
 use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
 
-use crate::logs::{QueueLogId, RoundTicket, payload_bytes};
+use crate::logs::{PendingReply, QueueLogId, payload_bytes};
 use crate::operate::metadata_lags;
 use crate::{QueueError, QueueService};
 
@@ -25,15 +25,15 @@ pub(crate) type Queues = Vec<Arc<QueueDefinition>>;
 #[derive(Default)]
 pub struct PublishTicket {
     /// Most messages go to one log, which needs no allocation.
-    first: Option<RoundTicket>,
-    others: Vec<RoundTicket>,
+    first: Option<PendingReply>,
+    others: Vec<PendingReply>,
     refusal: Option<Box<QueueError>>,
 }
 
 impl PublishTicket {
     /// `Ok` once the message is committed in every log; `None` while a write is pending.
     pub fn outcome(&self) -> Option<Result<(), QueueError>> {
-        let is_done = self.writes().all(RoundTicket::is_done);
+        let is_done = self.writes().all(PendingReply::is_done);
         is_done.then(|| self.result())
     }
 
@@ -55,11 +55,11 @@ impl PublishTicket {
         worst.map_or(Ok(()), Err)
     }
 
-    fn writes(&self) -> impl Iterator<Item = &RoundTicket> {
+    fn writes(&self) -> impl Iterator<Item = &PendingReply> {
         self.first.iter().chain(&self.others)
     }
 
-    pub(crate) fn push(&mut self, write: RoundTicket) {
+    pub(crate) fn push(&mut self, write: PendingReply) {
         match self.first {
             None => self.first = Some(write),
             Some(_) => self.others.push(write),
@@ -108,27 +108,27 @@ impl QueueService {
         priority: SpacePriority,
         publications: &[Publication],
     ) -> PublishTicket {
-        let mut ticket = PublishTicket::default();
+        let mut publishing = PublishTicket::default();
         for publication in publications {
-            if let Err(error) = self.write(publication, priority, &mut ticket).await {
-                ticket.refusal = Some(Box::new(error));
+            if let Err(error) = self.write(publication, priority, &mut publishing).await {
+                publishing.refusal = Some(Box::new(error));
             }
         }
-        ticket
+        publishing
     }
 
     async fn write(
         self: &Arc<Self>,
         publication: &Publication,
         priority: SpacePriority,
-        ticket: &mut PublishTicket,
+        publishing: &mut PublishTicket,
     ) -> Result<(), QueueError> {
         check(publication)?;
         if let [queue] = &publication.queues[..]
             && let QueueStorage::List { log } = queue.storage
         {
             let link = self.queue_link(&self.log_of(queue, log)?);
-            ticket.push(
+            publishing.push(
                 link.enqueue(&publication.queues, publication, priority)
                     .await,
             );
@@ -136,9 +136,10 @@ impl QueueService {
         }
         for (log, queues) in self.lists_by_log(publication)? {
             let link = self.queue_link(&log);
-            ticket.push(link.enqueue(&queues, publication, priority).await);
+            publishing.push(link.enqueue(&queues, publication, priority).await);
         }
-        self.write_to_topics(priority, publication, ticket).await;
+        self.write_to_topics(priority, publication, publishing)
+            .await;
         Ok(())
     }
 
@@ -160,7 +161,7 @@ impl QueueService {
         self: &Arc<Self>,
         priority: SpacePriority,
         publication: &Publication,
-        ticket: &mut PublishTicket,
+        publishing: &mut PublishTicket,
     ) {
         let mut written = BTreeSet::new();
         for queue in &publication.queues {
@@ -171,8 +172,8 @@ impl QueueService {
                     log = self.partition_for(queue, publication);
                 }
                 match log {
-                    Ok(log) => ticket.push(self.append_to(&log, publication, priority).await),
-                    Err(error) => ticket.refusal = Some(Box::new(error)),
+                    Ok(log) => publishing.push(self.append_to(&log, publication, priority).await),
+                    Err(error) => publishing.refusal = Some(Box::new(error)),
                 }
             }
         }

@@ -12,7 +12,7 @@ use queues::{
 use topology::{QueueDefinition, QueueStorage};
 
 use crate::freshness::REFRESH_WAIT_MAX;
-use crate::logs::{RoundTicket, push_run, split_settlement};
+use crate::logs::{PendingReply, push_run, split_settlement};
 use crate::operate::{metadata_lags, refused};
 use crate::{QueueError, QueueService};
 
@@ -30,7 +30,7 @@ type DeferredOperations = Vec<(PartitionIndex, QueueOperation)>;
 /// A handle on a [`Settlement`] in flight. Dropping the handle does not cancel it.
 pub struct SettleTicket {
     queue: Arc<QueueDefinition>,
-    pending: Vec<(PartitionIndex, RoundTicket)>,
+    pending: Vec<(PartitionIndex, PendingReply)>,
     /// Operations in partitions that the local metadata lacks. Only `wait` sends them.
     deferred: Option<(Arc<QueueService>, DeferredOperations)>,
     faults: Vec<(PartitionIndex, MessageRun, LeaseFault)>,
@@ -55,9 +55,9 @@ impl SettleTicket {
                 }
             }
         }
-        for (partition, ticket) in self.pending {
-            ticket.wait().await;
-            match ticket.reply()? {
+        for (partition, pending) in self.pending {
+            pending.wait().await;
+            match pending.reply()? {
                 OperationReply::Settled(faults) => {
                     let faults = faults.into_iter();
                     (self.faults).extend(faults.map(|(run, fault)| (partition, run, fault)));
@@ -100,7 +100,7 @@ impl SettleTicket {
         match service.log_of(&self.queue, partition) {
             Ok(log) => {
                 let link = service.queue_link(&log);
-                // Each part has a ticket, so that all faults are reported.
+                // Each part has its own reply, so that all faults are reported.
                 while let Some(part) = split_settlement(&mut what) {
                     self.pending
                         .push((partition, link.submit(&self.queue, part)));
@@ -132,11 +132,11 @@ impl QueueService {
         leases: &[MessageLease],
         how: Settlement,
     ) -> SettleTicket {
-        let mut ticket = SettleTicket::new(queue);
+        let mut settling = SettleTicket::new(queue);
         for (partition, runs) in runs_by_partition(leases) {
-            ticket.submit(self, partition, QueueOperation::Settle(runs, how));
+            settling.submit(self, partition, QueueOperation::Settle(runs, how));
         }
-        ticket
+        settling
     }
 
     /// Acknowledges a message when no delivery is waiting for that. The acknowledgement shares the round of the log's
@@ -146,14 +146,14 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         lease: MessageLease,
     ) -> SettleTicket {
-        let mut ticket = SettleTicket {
+        let mut settling = SettleTicket {
             lingers: true,
             ..SettleTicket::new(queue)
         };
         let (messages, claim) = (MessageRun::one(lease.message), lease.claim);
         let accept = QueueOperation::Settle(vec![LeaseRun { messages, claim }], Settlement::Accept);
-        ticket.submit(self, lease.partition, accept);
-        ticket
+        settling.submit(self, lease.partition, accept);
+        settling
     }
 
     /// Like [`QueueService::settle`], for runs in one partition.
@@ -164,9 +164,9 @@ impl QueueService {
         runs: Vec<LeaseRun>,
         how: Settlement,
     ) -> SettleTicket {
-        let mut ticket = SettleTicket::new(queue);
-        ticket.submit(self, partition, QueueOperation::Settle(runs, how));
-        ticket
+        let mut settling = SettleTicket::new(queue);
+        settling.submit(self, partition, QueueOperation::Settle(runs, how));
+        settling
     }
 
     /// Ends all leases that an owner holds in one partition, each as a failed delivery.
@@ -176,9 +176,9 @@ impl QueueService {
         partition: PartitionIndex,
         owner: OwnerTag,
     ) -> SettleTicket {
-        let mut ticket = SettleTicket::new(queue);
-        ticket.submit(self, partition, QueueOperation::ReleaseOwner(owner));
-        ticket
+        let mut settling = SettleTicket::new(queue);
+        settling.submit(self, partition, QueueOperation::ReleaseOwner(owner));
+        settling
     }
 
     /// Restarts one partition of a window at an offset, and ends its leases.
@@ -189,9 +189,9 @@ impl QueueService {
         partition: PartitionIndex,
         to: Offset,
     ) -> Result<(), QueueError> {
-        let mut ticket = SettleTicket::new(queue);
-        ticket.submit(self, partition, QueueOperation::ResetWindow(Some(to)));
-        ticket.wait().await.map(drop)
+        let mut settling = SettleTicket::new(queue);
+        settling.submit(self, partition, QueueOperation::ResetWindow(Some(to)));
+        settling.wait().await.map(drop)
     }
 }
 

@@ -80,8 +80,8 @@ impl QueueService {
             .await;
         let deleted = self.broker.delete_group_state(group.clone()).await;
         // A failed request may have deleted a share group and left its queues.
-        let is_gone = matches!(deleted, Ok(()) | Err(GroupError::UnknownGroup { .. }));
-        if is_gone && self.queues_enabled() && self.delete_share_queues(&group).await? {
+        let is_deleted = matches!(deleted, Ok(()) | Err(GroupError::UnknownGroup { .. }));
+        if is_deleted && self.queues_enabled() && self.delete_share_queues(&group).await? {
             return Ok(());
         }
         deleted
@@ -180,7 +180,7 @@ impl QueueService {
         }
         let declared = timeout(DECLARE_WAIT_MAX, join_all(declares)).await;
         let mut errors = declared.into_iter().flatten().flatten();
-        match errors.find(|error| !is_transient(error)) {
+        match errors.find(|error| !may_retry(error)) {
             Some(error) => Err(queue_failed(group, &error)),
             None => Ok(()),
         }
@@ -209,7 +209,9 @@ fn declaration(group: &GroupName, topic: &TopicName, start: WindowStart) -> Queu
     }
 }
 
-const fn is_transient(error: &QueueError) -> bool {
+/// Whether a share group's client should retry after this error: always, unless the topology has refused the change.
+/// The rule is wider than [`QueueError::is_transient`], and includes a queue that was deleted meanwhile, for example.
+const fn may_retry(error: &QueueError) -> bool {
     !matches!(error, QueueError::Topology(_))
 }
 
@@ -217,7 +219,7 @@ fn queue_failed(group: &GroupName, error: &QueueError) -> GroupError {
     GroupError::QueueFailed {
         group: group.clone(),
         reason: error.to_string(),
-        is_transient: is_transient(error),
+        is_transient: may_retry(error),
     }
 }
 

@@ -69,13 +69,13 @@ impl QueueService {
             }
         }
         published.wait().await?;
-        let mut settled = PublishTicket::default();
+        let mut settlements = PublishTicket::default();
         let mut joined = Vec::new();
         for (link, own, operations, ended_sessions) in settling {
             let writes = link.transact(&own, operations, Some(ended_sessions));
             let mut writes = writes.await?.into_iter();
             joined.extend(own.into_iter().zip(writes.by_ref()));
-            writes.for_each(|write| settled.push(write));
+            writes.for_each(|write| settlements.push(write));
         }
         let mut missed = Vec::new();
         for ((queues, publication), write) in joined {
@@ -92,7 +92,7 @@ impl QueueService {
         // The settlements have already applied in the same round, so failing now would lose the work. Publish the
         // missed messages to the lists that replaced their targets.
         self.publish(&missed).await.wait().await?;
-        settled.wait().await
+        settlements.wait().await
     }
 
     /// The lists that have taken the names of deleted ones.
@@ -158,12 +158,12 @@ impl QueueService {
     /// Fails if a lease has ended, unless its queue was deleted. The check extends the leases, which changes nothing
     /// for a lease that lasts as long as its session.
     async fn check_held(self: &Arc<Self>, settles: &TransactionSettles) -> Result<(), QueueError> {
-        let mut tickets = Vec::new();
+        let mut extensions = Vec::new();
         for (queue, leases, _) in settles {
-            tickets.push(self.settle(queue, leases, Settlement::Extend(queue.lease)));
+            extensions.push(self.settle(queue, leases, Settlement::Extend(queue.lease)));
         }
-        for ticket in tickets {
-            match ticket.wait().await {
+        for extension in extensions {
+            match extension.wait().await {
                 Ok(faults) if !faults.is_empty() => return Err(leases_ended()),
                 Ok(_) | Err(QueueError::Deleted { .. }) => {}
                 Err(error) => return Err(error),

@@ -20,12 +20,12 @@ use topology::{Publication, QueueDefinition};
 
 use super::call::{RetryPause, answer_wait_max, error_of, send};
 use super::missed::check_not_replaced;
-use super::pending::{RoundReplies, TicketOutcome, TicketPosition};
+use super::pending::{ReplyPosition, RoundReplies, SharedOutcome};
 use super::protocol::{LeaderFault, LeaderRequest, LeaderWrite};
 use super::records::{
     BATCH_BYTES_MAX, LOG_BYTES_MAX, RecordDraft, RecordMemory, check_size, record_bytes,
 };
-use super::{ANSWER_WAIT_MAX, QueueLogId, QueueLogKey, RoundTicket, runtime_of, shutting_down};
+use super::{ANSWER_WAIT_MAX, PendingReply, QueueLogId, QueueLogKey, runtime_of, shutting_down};
 use crate::{QueueError, QueueService};
 
 /// The limit on the bytes that wait to be appended, over all topics. The broker's produce budget cannot be used for
@@ -51,7 +51,7 @@ struct AppendDraft {
     records: RecordDraft,
     /// The queues to which the records were sent.
     queues: BTreeMap<QueueNumber, Arc<QueueDefinition>>,
-    outcome: Arc<TicketOutcome>,
+    outcome: Arc<SharedOutcome>,
     created: Instant,
     bytes_max: usize,
     needs_keys: bool,
@@ -74,7 +74,7 @@ impl QueueService {
         log: &QueueLogId,
         publication: &Publication,
         priority: SpacePriority,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let bytes = record_bytes(publication);
         let validating = self.broker.state(|state| {
             state
@@ -85,18 +85,18 @@ impl QueueService {
         if let Some(topic) = validating
             && let Err(error) = self.validate_alone(&topic, log, publication).await
         {
-            return RoundTicket::finished(Err(error));
+            return PendingReply::finished(Err(error));
         }
         let mut memory = None;
         loop {
             let appender = match check_size(bytes).and_then(|()| appender_of(self, log)) {
                 Ok(appender) => appender,
-                Err(error) => return RoundTicket::finished(Err(error)),
+                Err(error) => return PendingReply::finished(Err(error)),
             };
-            if let Some(ticket) =
+            if let Some(pending) =
                 appender.push(self, log, publication, priority, bytes, &mut memory)
             {
-                return ticket;
+                return pending;
             }
             if memory.is_none() {
                 let shared = &self.queue_logs.appenders.memory;
@@ -135,7 +135,7 @@ impl QueueService {
         self: &Arc<Self>,
         log: &QueueLogId,
         publications: &[Publication],
-    ) -> Result<Vec<RoundTicket>, QueueError> {
+    ) -> Result<Vec<PendingReply>, QueueError> {
         let bytes = publications.iter().map(record_bytes).sum();
         check_size(bytes)?;
         let Some(first) = publications.first() else {
@@ -147,7 +147,7 @@ impl QueueService {
         // Closes the batch to other publishers, whose records must not fail if these are refused.
         draft.bytes_max = 0;
         draft.records.add_memory(memory);
-        let tickets = publications
+        let pending_replies = publications
             .iter()
             .map(|it| draft.push(self, log, it))
             .collect();
@@ -155,7 +155,7 @@ impl QueueService {
             if let Some(waiting) = appender.waiting.lock().as_mut() {
                 waiting.push_back(draft);
                 appender.news.notify_one();
-                return Ok(tickets);
+                return Ok(pending_replies);
             }
             appender = appender_of(self, log)?;
         }
@@ -195,7 +195,7 @@ impl TopicAppender {
         priority: SpacePriority,
         bytes: usize,
         memory: &mut Option<RecordMemory>,
-    ) -> Option<RoundTicket> {
+    ) -> Option<PendingReply> {
         let mut waiting = self.waiting.lock();
         let waiting = waiting.as_mut()?;
         let last = waiting.back().filter(|last| {
@@ -237,16 +237,16 @@ impl AppendDraft {
         service: &QueueService,
         log: &QueueLogId,
         publication: &Publication,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         for queue in &publication.queues {
             if queue.topic().is_some_and(|(_, id)| id == log.id) {
                 (self.queues.entry(queue.number)).or_insert_with(|| queue.clone());
             }
         }
         let index = self.records.push(publication, service.broker.clock().now());
-        RoundTicket {
+        PendingReply {
             outcome: self.outcome.clone(),
-            position: TicketPosition::Record(index),
+            position: ReplyPosition::Record(index),
         }
     }
 

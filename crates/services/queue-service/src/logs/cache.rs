@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::QueueLogKey;
 use super::reader::{MissingRecord, RecordAtOffset};
 
-/// The distance between two remembered positions, in records.
-pub(super) const MARK_DISTANCE: u64 = 16;
+/// The distance between two seek points, in records.
+pub(super) const SEEK_POINT_DISTANCE: u64 = 16;
 
 /// The limits of the cache. A single larger batch is kept alone.
 const BYTES_MAX: usize = 32 << 20;
@@ -26,42 +26,41 @@ const BATCHES_MAX: usize = 512;
 const UNUSED_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
-pub(super) struct MarkedBatches(Mutex<BTreeMap<(QueueLogKey, Offset), CachedBatch>>);
+pub(super) struct BatchCache(Mutex<BTreeMap<(QueueLogKey, Offset), CachedBatch>>);
 
 struct CachedBatch {
-    batch: Arc<MarkedBatch>,
+    batch: Arc<SeekableBatch>,
     used: Instant,
 }
 
-/// A decompressed batch. Readers add seek positions (`marks`) to it as they advance.
+/// A decompressed batch. Readers add seek points to it as they advance.
 #[derive(Debug)]
-pub(super) struct MarkedBatch {
+pub(super) struct SeekableBatch {
     base: Offset,
     end: Offset,
     /// The bytes of memory that the batch keeps alive.
     pub(super) bytes: usize,
-    /// Seek positions in ascending order: each is an offset and an iterator that continues from there. Empty if the
-    /// batch cannot be decompressed.
-    marks: Mutex<Vec<(Offset, Records)>>,
+    /// In ascending order. Empty if the batch cannot be decompressed.
+    seek_points: Mutex<Vec<(Offset, Records)>>,
 }
 
 /// A position in a batch.
-pub(super) struct MarkedCursor {
-    batch: Arc<MarkedBatch>,
+pub(super) struct BatchCursor {
+    batch: Arc<SeekableBatch>,
     /// `None` before the first read, and after a record that cannot be decoded.
     records: Option<Records>,
     next: Offset,
-    /// The offset of the batch's last seek position, as far as this cursor knows.
-    marked: Offset,
+    /// The offset of the batch's last seek point, as far as this cursor knows.
+    last_seek_point: Offset,
     /// The records from here on cannot be decoded.
     broken_from: Offset,
     /// Offsets whose records compaction has removed.
     gap: Range<Offset>,
 }
 
-impl MarkedBatches {
+impl BatchCache {
     /// The batch that holds an offset.
-    pub(super) fn find(&self, log: QueueLogKey, offset: Offset) -> Option<Arc<MarkedBatch>> {
+    pub(super) fn find(&self, log: QueueLogKey, offset: Offset) -> Option<Arc<SeekableBatch>> {
         let mut all = self.0.lock();
         let (_, cached) = all
             .range_mut((log, Offset::ZERO)..=(log, offset))
@@ -72,7 +71,7 @@ impl MarkedBatches {
         })
     }
 
-    pub(super) fn insert(&self, log: QueueLogKey, batch: Arc<MarkedBatch>) {
+    pub(super) fn insert(&self, log: QueueLogKey, batch: Arc<SeekableBatch>) {
         let mut all = self.0.lock();
         let mut bytes = batch.bytes + all.values().map(|it| it.batch.bytes).sum::<usize>();
         while (bytes > BYTES_MAX || all.len() >= BATCHES_MAX)
@@ -89,29 +88,29 @@ impl MarkedBatches {
     }
 }
 
-impl MarkedBatch {
+impl SeekableBatch {
     /// Decompresses the batch, if it is compressed.
     pub(super) fn new(batch: &Batch) -> Self {
         let (base, end) = (batch.header().base_offset(), batch.header().end_offset());
         let records = Records::of(batch, DECOMPRESSED_BYTES_MAX).ok();
         let block_bytes = records.as_ref().map_or(0, Records::bytes_left);
         // The header may overstate the number of records. No record is shorter than seven bytes, which bounds it.
-        let marks = end.since(base).min(block_bytes as u64 / 7) / MARK_DISTANCE;
+        let seek_points = end.since(base).min(block_bytes as u64 / 7) / SEEK_POINT_DISTANCE;
         Self {
             base,
             end,
-            bytes: block_bytes + marks as usize * size_of::<(Offset, Records)>(),
-            marks: Mutex::new(records.map(|it| (base, it)).into_iter().collect()),
+            bytes: block_bytes + seek_points as usize * size_of::<(Offset, Records)>(),
+            seek_points: Mutex::new(records.map(|it| (base, it)).into_iter().collect()),
         }
     }
 }
 
-impl MarkedCursor {
-    pub(super) fn new(batch: Arc<MarkedBatch>) -> Self {
+impl BatchCursor {
+    pub(super) fn new(batch: Arc<SeekableBatch>) -> Self {
         Self {
             records: None,
             next: batch.base,
-            marked: batch.base,
+            last_seek_point: batch.base,
             broken_from: batch.end,
             gap: Range::default(),
             batch,
@@ -130,7 +129,7 @@ impl MarkedCursor {
         if self.gap.contains(&offset) {
             return Err(MissingRecord::Absent);
         }
-        let is_near = offset >= self.next && offset.since(self.next) < MARK_DISTANCE;
+        let is_near = offset >= self.next && offset.since(self.next) < SEEK_POINT_DISTANCE;
         if self.records.is_none() || !is_near {
             self.seek(offset);
         }
@@ -140,8 +139,8 @@ impl MarkedCursor {
                 return Err(MissingRecord::Unreadable);
             };
             self.next = record.offset.next();
-            if self.next.since(self.marked) >= MARK_DISTANCE {
-                self.mark();
+            if self.next.since(self.last_seek_point) >= SEEK_POINT_DISTANCE {
+                self.add_seek_point();
             }
             if record.offset >= offset {
                 self.gap = offset..record.offset;
@@ -155,21 +154,21 @@ impl MarkedCursor {
     }
 
     fn seek(&mut self, offset: Offset) {
-        let marks = self.batch.marks.lock();
-        let before = marks.partition_point(|(at, _)| *at <= offset);
-        if let Some((at, records)) = marks[..before].last() {
+        let seek_points = self.batch.seek_points.lock();
+        let before = seek_points.partition_point(|(at, _)| *at <= offset);
+        if let Some((at, records)) = seek_points[..before].last() {
             (self.next, self.records) = (*at, Some(records.clone()));
         }
     }
 
-    fn mark(&mut self) {
-        let mut marks = self.batch.marks.lock();
-        self.marked = marks.last().map_or(self.batch.base, |(at, _)| *at);
+    fn add_seek_point(&mut self) {
+        let mut seek_points = self.batch.seek_points.lock();
+        self.last_seek_point = seek_points.last().map_or(self.batch.base, |(at, _)| *at);
         if let Some(records) = &self.records
-            && self.next.since(self.marked) >= MARK_DISTANCE
+            && self.next.since(self.last_seek_point) >= SEEK_POINT_DISTANCE
         {
-            marks.push((self.next, records.clone()));
-            self.marked = self.next;
+            seek_points.push((self.next, records.clone()));
+            self.last_seek_point = self.next;
         }
     }
 }
@@ -192,20 +191,20 @@ mod tests {
         batch
     }
 
-    fn value(cursor: &mut MarkedCursor, offset: u64) -> Option<u64> {
+    fn value(cursor: &mut BatchCursor, offset: u64) -> Option<u64> {
         let value = cursor.record(Offset::new(offset)).ok()?.value?;
         std::str::from_utf8(&value).ok()?.trim().parse().ok()
     }
 
     #[test]
-    fn records_are_found_in_any_order_and_marks_are_shared() {
-        let marked = Arc::new(MarkedBatch::new(&batch(100, 1000, 1)));
-        let mut cursor = MarkedCursor::new(marked.clone());
+    fn records_are_found_in_any_order_and_seek_points_are_shared() {
+        let seekable = Arc::new(SeekableBatch::new(&batch(100, 1000, 1)));
+        let mut cursor = BatchCursor::new(seekable.clone());
         for offset in [100, 101, 1099, 500, 499, 515, 516, 100] {
             assert_eq!(value(&mut cursor, offset), Some(offset));
         }
-        assert_eq!(marked.marks.lock().len(), 1000 / 16 + 1);
-        let mut other = MarkedCursor::new(marked);
+        assert_eq!(seekable.seek_points.lock().len(), 1000 / 16 + 1);
+        let mut other = BatchCursor::new(seekable);
         other.seek(Offset::new(1000));
         assert_eq!(other.next, Offset::new(996));
     }
@@ -217,7 +216,7 @@ mod tests {
         let half = block.len() / 2;
         block[half..].fill(0xff);
         let broken = Batch::join(sound.header().as_bytes(), block.into()).unwrap();
-        let mut cursor = MarkedCursor::new(Arc::new(MarkedBatch::new(&broken)));
+        let mut cursor = BatchCursor::new(Arc::new(SeekableBatch::new(&broken)));
         let found = [39, 19, 20, 0].map(|offset| value(&mut cursor, offset));
         assert_eq!(found, [None, Some(19), None, Some(0)]);
     }
@@ -225,9 +224,12 @@ mod tests {
     #[test]
     fn the_cache_stays_within_its_bytes() {
         let log = (TopicId::from_bytes([1; 16]), PartitionIndex::new(0));
-        let cache = MarkedBatches::default();
+        let cache = BatchCache::default();
         for base in (0..40).map(|number| number * 32) {
-            cache.insert(log, Arc::new(MarkedBatch::new(&batch(base, 32, 32 << 10))));
+            cache.insert(
+                log,
+                Arc::new(SeekableBatch::new(&batch(base, 32, 32 << 10))),
+            );
         }
         let bytes: usize = cache.0.lock().values().map(|it| it.batch.bytes).sum();
         assert!((BYTES_MAX / 2..=BYTES_MAX).contains(&bytes), "{bytes}");

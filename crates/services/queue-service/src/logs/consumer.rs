@@ -61,14 +61,14 @@ impl QueueLink {
         terms: ConsumerTerms,
     ) -> Result<LinkConsumer, QueueError> {
         let wake = Arc::<Notify>::default();
-        let (number, ticket) = self.update(|ledger| ledger.attach(queue, terms, wake.clone()));
+        let (number, pending) = self.update(|ledger| ledger.attach(queue, terms, wake.clone()));
         let attachment = ConsumerAttachment {
             link: self.clone(),
             queue: Some(queue.clone()),
             number,
         };
-        ticket.wait().await;
-        match ticket.reply()? {
+        pending.wait().await;
+        match pending.reply()? {
             OperationReply::Done => {}
             reply => return Err(refusal(queue, &reply)),
         }
@@ -120,11 +120,11 @@ impl LinkConsumer {
         let attachment = &mut self.attachment;
         attachment.queue = None;
         let number = attachment.number;
-        let Some(ticket) = attachment.link.update(|ledger| ledger.detach(number)) else {
+        let Some(pending) = attachment.link.update(|ledger| ledger.detach(number)) else {
             return Ok(false);
         };
-        ticket.wait().await;
-        Ok(ticket.reply()? == OperationReply::Detached { is_unused: true })
+        pending.wait().await;
+        Ok(pending.reply()? == OperationReply::Detached { is_unused: true })
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
         () = poll_events(&service, &link, &opened) => DriverExit::TopicDeleted,
         () = send_rounds(&service, &link, &opened) => DriverExit::TopicDeleted,
         session = tick_until_idle(&service, &link) => DriverExit::Idle(session),
-        () = forget_settled_queues(&service, &link) => DriverExit::Shutdown,
+        () = forget_queues_without_leases(&service, &link) => DriverExit::Shutdown,
         () = closing => DriverExit::Shutdown,
         () = service.broker.wait_for_shutdown() => DriverExit::Shutdown,
     };
@@ -196,7 +196,7 @@ async fn tick_until_idle(service: &QueueService, link: &QueueLink) -> Option<Que
 
 /// Removes a queue from the ledger's `holding` once the leader reports that none of its messages is leased. The session
 /// must stay open while `holding` has a queue. Never returns.
-async fn forget_settled_queues(service: &Arc<QueueService>, link: &QueueLink) {
+async fn forget_queues_without_leases(service: &Arc<QueueService>, link: &QueueLink) {
     loop {
         let quiet_since = Instant::now();
         sleep(IDLE_MAX / 2).await;

@@ -104,12 +104,12 @@ async fn forward_all(
     loop {
         let began = Instant::now();
         let is_search = began >= search_at;
-        let passed = forwarder.retry(is_search).await;
+        let retried = forwarder.retry(is_search).await;
         if is_search {
             search_at = Instant::now() + RETRY_PAUSE_MAX + began.elapsed() * SEARCH_PAUSE_FACTOR;
         }
-        let is_complete = passed.is_ok();
-        let obstacle = passed.err().or(forwarder.obstacle.take());
+        let is_complete = retried.is_ok();
+        let obstacle = retried.err().or(forwarder.obstacle.take());
         if !forwarder.has_letters_from(MessageId(0)) || (obstacle.is_none() && is_search) {
             return queue;
         }
@@ -172,12 +172,12 @@ impl DeadLetterForwarder<'_> {
     /// again. With `is_search` it reads the rest too, to find letters that have died out of order or now have a route.
     async fn retry(&mut self, is_search: bool) -> Result<(), QueueError> {
         let refused_before = std::mem::take(&mut self.refusing);
-        let (mut doubted, mut from, seen_end) =
+        let (mut suspect, mut from, seen_end) =
             (refused_before.clone(), MessageId(0), self.seen_end);
         self.obstacle = None;
-        self.note_late_answers(&mut doubted);
+        self.note_late_answers(&mut suspect);
         // If a step fails, the targets that refused before still have letters waiting, so they stay in `refusing`.
-        while let Some(next) = (self.step(from, &mut doubted).await)
+        while let Some(next) = (self.step(from, &mut suspect).await)
             .inspect_err(|_| self.refusing.extend(&refused_before))?
         {
             from = match self.obstacle {
@@ -191,7 +191,7 @@ impl DeadLetterForwarder<'_> {
     }
 
     /// Collects the outcomes of the `unanswered` copies. The retry sends a failed copy again.
-    fn note_late_answers(&mut self, doubted: &mut BTreeSet<QueueNumber>) {
+    fn note_late_answers(&mut self, suspect: &mut BTreeSet<QueueNumber>) {
         let (mut slow, mut failing) = (BTreeSet::new(), BTreeSet::new());
         self.unanswered.retain_mut(|(sent, copy)| {
             let outcome = copy.now_or_never();
@@ -202,8 +202,8 @@ impl DeadLetterForwarder<'_> {
             };
             outcome.is_none()
         });
-        // A target that is only slow is no longer doubted. Otherwise it would get just one letter per retry.
-        doubted.retain(|target| failing.contains(target) || !slow.contains(target));
+        // A target that is only slow is no longer suspect. Otherwise it would get just one letter per retry.
+        suspect.retain(|target| failing.contains(target) || !slow.contains(target));
     }
 
     /// Waits for `pause`, and meanwhile forwards new dead letters.
@@ -224,7 +224,7 @@ impl DeadLetterForwarder<'_> {
     async fn step(
         &mut self,
         from: MessageId,
-        doubted: &mut BTreeSet<QueueNumber>,
+        suspect: &mut BTreeSet<QueueNumber>,
     ) -> Result<Option<MessageId>, QueueError> {
         let _turn = self.steps.acquire().await;
         let (service, log) = (&self.led.served.service, &self.led.served.id);
@@ -249,7 +249,7 @@ impl DeadLetterForwarder<'_> {
                 name,
                 copies_record,
             }) => self.append(&queue, name, *copies_record, &letters).await?,
-            _ => self.publish(&queue, &letters, doubted).await,
+            _ => self.publish(&queue, &letters, suspect).await,
         };
         let mut done = BTreeMap::<_, BTreeSet<_>>::new();
         for (letter, outcome) in letters.iter().zip(outcomes) {
@@ -263,9 +263,9 @@ impl DeadLetterForwarder<'_> {
                 Some(reason) => reason.removal(runs_of(&ids)),
                 None => QueueOperation::RemoveDead(Some(runs_of(&ids))),
             };
-            let ticket = service.queue_link(log).submit_as_is(self.queue, remove);
-            ticket.wait().await;
-            match ticket.reply()? {
+            let pending = service.queue_link(log).submit_as_is(self.queue, remove);
+            pending.wait().await;
+            match pending.reply()? {
                 OperationReply::Count(_) => {}
                 reply => return Err(refusal(&queue, &reply)),
             }
@@ -281,13 +281,13 @@ impl DeadLetterForwarder<'_> {
         Ok(Some(end))
     }
 
-    /// Publishes the letters to each target queue separately, because one target may be full. A `doubted` target has
+    /// Publishes the letters to each target queue separately, because one target may be full. A `suspect` target has
     /// refused before, so its first copy must be confirmed before it gets more.
     async fn publish(
         &mut self,
         queue: &QueueDefinition,
         letters: &[DeadLetter],
-        doubted: &mut BTreeSet<QueueNumber>,
+        suspect: &mut BTreeSet<QueueNumber>,
     ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
         let keeps_unroutable = service.keeps_unroutable_letters(queue);
@@ -333,7 +333,7 @@ impl DeadLetterForwarder<'_> {
                     sent_to.insert(target.number);
                     let queuing = queuing(service.clone(), publication.clone());
                     let (copy, is_queued) = send(queuing, until, self.parked).await;
-                    match doubted.remove(&sent.1) || !is_queued {
+                    match suspect.remove(&sent.1) || !is_queued {
                         true => self.note(sent, copy, until, &mut outcomes[index]).await,
                         false => copies.push((index, sent, copy)),
                     }
@@ -410,16 +410,16 @@ impl DeadLetterForwarder<'_> {
             id: found.id(),
             partition: PartitionIndex::new(source.partition.get() % found.partition_count().max(1)),
         };
-        let mut tickets = Vec::new();
+        let mut pending_replies = Vec::new();
         for letter in letters {
             let publication = topic_letter(queue, &source.topic, letter, copies_record);
             let appended = service.append_to(&log, &publication, SpacePriority::Forwarding);
-            tickets.push(appended.await);
+            pending_replies.push(appended.await);
         }
         let mut outcomes = Vec::new();
-        for ticket in tickets {
-            ticket.wait().await;
-            outcomes.push(ticket.stored().map(|()| None));
+        for pending in pending_replies {
+            pending.wait().await;
+            outcomes.push(pending.stored().map(|()| None));
         }
         // A write to a deleted topic counts as stored, so check that the topic is still the same.
         if find()?.id() != log.id {

@@ -17,7 +17,7 @@ use topology::QueueDefinition;
 
 use super::consumer::ConsumerInbox;
 use super::missed::MissedRecords;
-use super::pending::{RoundTicket, TicketOutcome, TicketPosition};
+use super::pending::{PendingReply, ReplyPosition, SharedOutcome};
 use super::protocol::LeaderFault;
 use super::records::check_size;
 use super::round::{LinkRound, operation_bytes, split_settlement};
@@ -127,19 +127,19 @@ impl LinkLedger {
         &mut self.waiting[last]
     }
 
-    /// Adds an operation. If a `Settle` is too long and is split, the ticket reports only the faults of its last part.
+    /// Adds an operation. If a `Settle` is too long and is split, the reply reports only the faults of its last part.
     pub(super) fn submit(
         &mut self,
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
         mut operation: QueueOperation,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         while let Some(part) = split_settlement(&mut operation) {
             self.submit(queue, part);
         }
         let bytes = operation_bytes(&operation);
         match check_size(bytes) {
             Ok(()) => self.round_for(bytes).push(queue, operation, false),
-            Err(error) => RoundTicket::finished(Err(error)),
+            Err(error) => PendingReply::finished(Err(error)),
         }
     }
 
@@ -149,14 +149,14 @@ impl LinkLedger {
         &mut self,
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
         operation: QueueOperation,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let (is_first, had_news) = (self.waiting.is_empty(), self.has_news);
-        let ticket = self.submit(queue, operation);
+        let pending = self.submit(queue, operation);
         self.lingers_until = is_first.then(|| Instant::now() + LINGER);
         if is_first && self.linger_timer.is_some() {
             self.has_news = had_news;
         }
-        ticket
+        pending
     }
 
     /// The time at which the driver must call [`LinkLedger::linger_timer_fired`].
@@ -180,12 +180,12 @@ impl LinkLedger {
     }
 
     /// Requeues the messages of a `Take` whose caller has stopped waiting: now, or when its reply arrives.
-    pub(super) fn abandon(&mut self, queue: QueueNumber, ticket: &RoundTicket) {
-        if let Ok(OperationReply::Taken { runs, .. }) = ticket.reply() {
+    pub(super) fn abandon(&mut self, queue: QueueNumber, pending: &PendingReply) {
+        if let Ok(OperationReply::Taken { runs, .. }) = pending.reply() {
             return self.give_back(queue, &runs);
         }
-        let is_own = |round: &&mut LinkRound| Arc::ptr_eq(&round.outcome, &ticket.outcome);
-        if let TicketPosition::Operation { index, .. } = ticket.position
+        let is_own = |round: &&mut LinkRound| Arc::ptr_eq(&round.outcome, &pending.outcome);
+        if let ReplyPosition::Operation { index, .. } = pending.position
             && let Some(round) = self.rounds().find(is_own)
         {
             round.operations[index].is_abandoned = true;
@@ -198,7 +198,7 @@ impl LinkLedger {
         queue: &Arc<QueueDefinition>,
         terms: ConsumerTerms,
         wake: Arc<Notify>,
-    ) -> (ConsumerNumber, RoundTicket) {
+    ) -> (ConsumerNumber, PendingReply) {
         self.last_consumer += 1;
         let number = ConsumerNumber(self.last_consumer);
         let inbox = ConsumerInbox::new(queue.clone(), terms, wake);
@@ -208,7 +208,7 @@ impl LinkLedger {
     }
 
     /// Removes a consumer and requeues its unread messages. `None` if the consumer has ended already.
-    pub(super) fn detach(&mut self, consumer: ConsumerNumber) -> Option<RoundTicket> {
+    pub(super) fn detach(&mut self, consumer: ConsumerNumber) -> Option<PendingReply> {
         let inbox = self.consumers.get_mut(&consumer)?;
         if inbox.end.is_some() {
             self.consumers.remove(&consumer);
@@ -217,13 +217,13 @@ impl LinkLedger {
         inbox.is_leaving = true;
         let (queue, unread) = (inbox.queue.number, std::mem::take(&mut inbox.handed));
         // Detach first, so that the requeued messages go to another consumer.
-        let ticket = self.submit((queue, None), QueueOperation::Detach(consumer));
+        let pending = self.submit((queue, None), QueueOperation::Detach(consumer));
         self.give_back(queue, &unread);
-        Some(ticket)
+        Some(pending)
     }
 
     /// The outcomes of all unanswered rounds that have operations. A lingering operation becomes due at once.
-    pub(super) fn pending(&mut self) -> Vec<Arc<TicketOutcome>> {
+    pub(super) fn pending(&mut self) -> Vec<Arc<SharedOutcome>> {
         self.has_news |= self.lingers_until.take().is_some();
         let rounds = self.rounds().filter(|round| !round.operations.is_empty());
         rounds.map(|round| round.outcome.clone()).collect()
@@ -285,13 +285,13 @@ impl LinkLedger {
             return false;
         }
         let restarts = session.failed(tag, &answer);
-        let may_pass =
+        let may_succeed_later =
             tag.has_batch || (tag.priority < SpacePriority::Freeing && self.is_freeing());
         match answer {
             Ok(ActionOutcome::SessionEnded) => self.lose_session(tag.session),
             Ok(_) => {}
             // The disk has no space even for a command, so waiting for the deadline would only hide the cause.
-            Err(LeaderFault::NoSpace(reason)) if !may_pass => {
+            Err(LeaderFault::NoSpace(reason)) if !may_succeed_later => {
                 let error = QueueError::NoSpace { reason };
                 self.fail_rounds(|_, may_have_applied| (!may_have_applied).then(|| error.clone()));
             }

@@ -15,7 +15,7 @@ use super::ledger::LinkLedger;
 use super::losses::SessionLossTable;
 use super::records::{LOG_BYTES_MAX, RecordMemory, check_size, record_bytes};
 use super::round::{OPERATION_BYTES, operation_bytes, split_off};
-use super::{QueueLogId, RoundTicket, driver, runtime_of, shutting_down};
+use super::{PendingReply, QueueLogId, driver, runtime_of, shutting_down};
 use crate::operate::refused;
 use crate::transaction::leases_ended;
 use crate::{QueueError, QueueService};
@@ -55,7 +55,7 @@ impl QueueLink {
         &self,
         queue: &Arc<QueueDefinition>,
         operation: QueueOperation,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         self.update(|ledger| ledger.submit((queue.number, Some(queue)), operation))
     }
 
@@ -64,7 +64,7 @@ impl QueueLink {
         &self,
         queue: &Arc<QueueDefinition>,
         operation: QueueOperation,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         self.update(|ledger| ledger.submit_lingering((queue.number, Some(queue)), operation))
     }
 
@@ -73,7 +73,7 @@ impl QueueLink {
         &self,
         queue: QueueNumber,
         operation: QueueOperation,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         self.update(|ledger| ledger.submit((queue, None), operation))
     }
 
@@ -83,19 +83,19 @@ impl QueueLink {
         queues: &[Arc<QueueDefinition>],
         publication: &Publication,
         priority: SpacePriority,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let bytes = record_bytes(publication) + queues.len() * OPERATION_BYTES;
         let checked = check_size(bytes);
         if checked.is_err() || queues.is_empty() {
-            return RoundTicket::finished(checked);
+            return PendingReply::finished(checked);
         }
         let now = self.clock.now();
         let added = self.update(|ledger| {
             let round = ledger.round_with_memory(bytes, priority)?;
             Some(round.enqueue(queues, publication, now))
         });
-        if let Some(ticket) = added {
-            return ticket;
+        if let Some(pending) = added {
+            return pending;
         }
         let memory = RecordMemory::reserve(&self.memory, &self.broker_memory, bytes).await;
         self.update(|ledger| {
@@ -112,7 +112,7 @@ impl QueueLink {
         queue: &Arc<QueueDefinition>,
         mark: Offset,
         records: &[(Offset, Publication)],
-    ) -> Result<RoundTicket, QueueError> {
+    ) -> Result<PendingReply, QueueError> {
         let bytes = records
             .iter()
             .map(|(_, it)| record_bytes(it) + OPERATION_BYTES)
@@ -132,15 +132,15 @@ impl QueueLink {
         self.ledger.lock().ended_sessions
     }
 
-    /// Adds records and operations that apply together or not at all. Returns the tickets of the records, followed by
-    /// those of the operations. If `ended_sessions` is an earlier result of [`Self::ended_sessions`], they apply only
-    /// if no session has ended since.
+    /// Adds records and operations that apply together or not at all. Returns the pending replies of the records,
+    /// followed by those of the operations. If `ended_sessions` is an earlier result of [`Self::ended_sessions`], they
+    /// apply only if no session has ended since.
     pub(crate) async fn transact(
         &self,
         enqueues: &[(Vec<Arc<QueueDefinition>>, &Publication)],
         operations: Vec<(Arc<QueueDefinition>, QueueOperation)>,
         ended_sessions: Option<u64>,
-    ) -> Result<Vec<RoundTicket>, QueueError> {
+    ) -> Result<Vec<PendingReply>, QueueError> {
         let mut bytes = 0;
         let mut before: &[Arc<QueueDefinition>] = &[];
         for (queues, publication) in enqueues {
@@ -169,15 +169,19 @@ impl QueueLink {
             // Always sync a transaction: the messages that it consumed may be acknowledged in another log.
             round.is_transient = false;
             round.records.add_memory(memory);
-            let mut tickets = Vec::new();
+            let mut pending_replies = Vec::new();
             for (queues, publication) in enqueues {
-                tickets.push(round.enqueue(queues, publication, now));
+                pending_replies.push(round.enqueue(queues, publication, now));
             }
             let needs_batch = !enqueues.is_empty();
             for (queue, operation) in operations {
-                tickets.push(round.push((queue.number, Some(&queue)), operation, needs_batch));
+                pending_replies.push(round.push(
+                    (queue.number, Some(&queue)),
+                    operation,
+                    needs_batch,
+                ));
             }
-            Ok(tickets)
+            Ok(pending_replies)
         })
     }
 
@@ -191,12 +195,12 @@ impl QueueLink {
         let mut guard = TakeGuard {
             link: self,
             queue: queue.number,
-            ticket: self.submit(queue, QueueOperation::Take { count, taker }),
+            pending: self.submit(queue, QueueOperation::Take { count, taker }),
             is_received: false,
         };
-        guard.ticket.wait().await;
+        guard.pending.wait().await;
         guard.is_received = true;
-        match guard.ticket.reply()? {
+        match guard.pending.reply()? {
             OperationReply::Taken {
                 mut runs,
                 mut ready,
@@ -272,14 +276,14 @@ impl fmt::Debug for QueueLink {
 struct TakeGuard<'a> {
     link: &'a QueueLink,
     queue: QueueNumber,
-    ticket: RoundTicket,
+    pending: PendingReply,
     is_received: bool,
 }
 
 impl Drop for TakeGuard<'_> {
     fn drop(&mut self) {
         if !self.is_received {
-            (self.link).update(|ledger| ledger.abandon(self.queue, &self.ticket));
+            (self.link).update(|ledger| ledger.abandon(self.queue, &self.pending));
         }
     }
 }

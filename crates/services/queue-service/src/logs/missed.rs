@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use topology::{QueueDefinition, Topology};
 
-use super::pending::{RoundReplies, TicketOutcome};
+use super::pending::{RoundReplies, SharedOutcome};
 use crate::operate::deleted;
 use crate::{QueueError, QueueService};
 
@@ -20,7 +20,7 @@ pub(super) struct MissedRecords {
     pub(super) queue: Arc<QueueDefinition>,
     pub(super) count: u32,
     pub(super) are_dead_letters: bool,
-    pub(super) verdict: Arc<TicketOutcome>,
+    pub(super) verdict: Arc<SharedOutcome>,
 }
 
 impl Drop for MissedRecords {

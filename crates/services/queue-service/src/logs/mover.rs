@@ -23,7 +23,7 @@ use super::protocol::LeaderFault;
 use super::records::BATCH_BYTES_MAX;
 use super::session::claim_of;
 use crate::alarms::PAUSE_HEADROOM_BYTES;
-use low_disk::{LiveMessages, ShortRule};
+use low_disk::{LiveMessages, LowDiskRule};
 
 const PASS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -61,7 +61,7 @@ struct SpaceHistory {
     copied: (u64, u64),
     /// The log's end when it was last emptied.
     emptied: Option<LogIndex>,
-    short: ShortRule,
+    low_disk: LowDiskRule,
 }
 
 impl SpaceHistory {
@@ -133,10 +133,10 @@ pub(super) async fn run(led: &LedLog) {
     let mut history = SpaceHistory::default();
     let mut has_failed = false;
     loop {
-        let was_short = is_short(led);
-        let step = next_step(led, &mut history, was_short);
+        let was_low_on_disk = is_low_on_disk(led);
+        let step = next_step(led, &mut history, was_low_on_disk);
         let pause = match step {
-            SpaceStep::Watch | SpaceStep::Rest if was_short => PASS_INTERVAL / 4,
+            SpaceStep::Watch | SpaceStep::Rest if was_low_on_disk => PASS_INTERVAL / 4,
             SpaceStep::Watch | SpaceStep::Rest => PASS_INTERVAL,
             _ => PASS_INTERVAL / 10,
         };
@@ -145,7 +145,7 @@ pub(super) async fn run(led: &LedLog) {
                 has_failed = false;
                 sleep(pause).await;
                 while !has_more
-                    && is_short(led) == was_short
+                    && is_low_on_disk(led) == was_low_on_disk
                     && timeout(PASS_INTERVAL, changed(&mut changes)).await.is_err()
                 {
                 }
@@ -161,12 +161,12 @@ pub(super) async fn run(led: &LedLog) {
 }
 
 /// Whether a replica's disk is so full that publishers are paused, or soon will be.
-fn is_short(led: &LedLog) -> bool {
+fn is_low_on_disk(led: &LedLog) -> bool {
     let voters = led.served.partition.group.members().voters;
     led.served.service.broker.least_headroom(&voters).1 < 2 * PAUSE_HEADROOM_BYTES
 }
 
-fn next_step(led: &LedLog, history: &mut SpaceHistory, is_short: bool) -> SpaceStep {
+fn next_step(led: &LedLog, history: &mut SpaceHistory, is_low_on_disk: bool) -> SpaceStep {
     let served = &led.served;
     let (segments, ends) = (served.partition.group.log().segments(), served.ends());
     // Count on a clone, so that applying entries is not blocked meanwhile.
@@ -174,19 +174,19 @@ fn next_step(led: &LedLog, history: &mut SpaceHistory, is_short: bool) -> SpaceS
     let (floor, live) = (engine.list_floor(), |offsets| {
         live_records(&engine, offsets)
     });
-    if !history.short.is_copying {
+    if !history.low_disk.is_copying {
         // Keep the totals while copying goes on. The overhead is then the average over all messages, so the copying
         // comes to an end however much their headers differ.
         history.copied = (0, 0);
     }
-    history.short.is_copying &= is_short;
-    let messages = is_short.then(|| LiveMessages {
+    history.low_disk.is_copying &= is_low_on_disk;
+    let messages = is_low_on_disk.then(|| LiveMessages {
         floor: floor.map_or(ends.high_watermark, |it| it.min(ends.high_watermark)),
         records: live(ends.log_start..ends.high_watermark),
         bodies: engine.list_bytes(),
         overhead: history.overhead,
     });
-    let urgent = messages.and_then(|messages| history.short.decide(&segments, ends, messages));
+    let urgent = messages.and_then(|messages| history.low_disk.decide(&segments, ends, messages));
     urgent.unwrap_or_else(|| history.decide(&segments, ends, floor, live, || engine.list_bytes()))
 }
 
@@ -271,7 +271,7 @@ async fn copy_all(
         if led.apply(Some(copies), moved).await? != ActionOutcome::Applied {
             return Ok(true);
         }
-        if is_short(led) {
+        if is_low_on_disk(led) {
             // A follower with smaller segments may lack the space for the whole range.
             advance(led, offsets.start).await?;
         }

@@ -11,13 +11,13 @@ use crate::transaction::leases_ended;
 
 /// A handle on the outcome of one operation or record. Dropping it does not cancel anything.
 #[derive(Clone, Debug)]
-pub(crate) struct RoundTicket {
-    pub(super) outcome: Arc<TicketOutcome>,
-    pub(super) position: TicketPosition,
+pub(crate) struct PendingReply {
+    pub(super) outcome: Arc<SharedOutcome>,
+    pub(super) position: ReplyPosition,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum TicketPosition {
+pub(super) enum ReplyPosition {
     /// The record with this index in the batch.
     Record(u32),
     Operation {
@@ -29,9 +29,9 @@ pub(super) enum TicketPosition {
     },
 }
 
-/// The outcome of a round or an appended batch. It is set once, and all their tickets share it.
+/// The outcome of a round or an appended batch. It is set once, and all their [`PendingReply`]s share it.
 #[derive(Debug, Default)]
-pub(super) struct TicketOutcome {
+pub(super) struct SharedOutcome {
     result: OnceLock<Result<RoundReplies, QueueError>>,
     done: Notify,
 }
@@ -42,10 +42,10 @@ pub(super) struct RoundReplies {
     /// Why a record was not stored, by its index. Empty if all were.
     pub(super) refused: Vec<Option<Arc<QueueError>>>,
     /// The records that were sent to a deleted queue, each range with the later verdict on whether it counts as stored.
-    pub(super) missed: Vec<(Range<u32>, Arc<TicketOutcome>)>,
+    pub(super) missed: Vec<(Range<u32>, Arc<SharedOutcome>)>,
 }
 
-impl TicketOutcome {
+impl SharedOutcome {
     /// Sets the result and wakes the waiters. Later calls have no effect.
     pub(super) fn finish(&self, result: Result<RoundReplies, QueueError>) {
         if self.result.set(result).is_ok() {
@@ -75,12 +75,12 @@ impl TicketOutcome {
     }
 }
 
-impl RoundTicket {
-    /// The ticket of something that needs no round.
+impl PendingReply {
+    /// A reply that is complete already, for something that needs no round.
     pub(super) fn finished(result: Result<(), QueueError>) -> Self {
-        let outcome = Arc::new(TicketOutcome::default());
+        let outcome = Arc::new(SharedOutcome::default());
         outcome.finish(result.map(|()| RoundReplies::default()));
-        let position = TicketPosition::Record(0);
+        let position = ReplyPosition::Record(0);
         Self { outcome, position }
     }
 
@@ -96,12 +96,12 @@ impl RoundTicket {
         self.outcome.is_done() && self.pending_verdict().is_none()
     }
 
-    fn pending_verdict(&self) -> Option<&TicketOutcome> {
+    fn pending_verdict(&self) -> Option<&SharedOutcome> {
         self.verdicts().find(|verdict| !verdict.is_done())
     }
 
-    /// The verdicts on this ticket's record: one for each deleted queue that it was sent to.
-    fn verdicts(&self) -> impl Iterator<Item = &TicketOutcome> {
+    /// The verdicts on the caller's record: one for each deleted queue that it was sent to.
+    fn verdicts(&self) -> impl Iterator<Item = &SharedOutcome> {
         let missed = match self.outcome.result.get() {
             Some(Ok(replies)) => replies.missed.as_slice(),
             _ => &[],
@@ -109,14 +109,14 @@ impl RoundTicket {
         missed
             .iter()
             .filter_map(move |(records, verdict)| match self.position {
-                TicketPosition::Record(index) if records.contains(&index) => Some(&**verdict),
+                ReplyPosition::Record(index) if records.contains(&index) => Some(&**verdict),
                 _ => None,
             })
     }
 
     /// The reply to an operation, once done.
     pub(crate) fn reply(&self) -> Result<OperationReply, QueueError> {
-        let TicketPosition::Operation {
+        let ReplyPosition::Operation {
             index,
             is_lasting,
             ids,
@@ -139,10 +139,10 @@ impl RoundTicket {
         }
     }
 
-    /// Whether a record was stored, or a transaction's `Settle` was applied. Call it once the ticket is done. A deleted
-    /// queue fails only a record, and only in the cases that the module `missed` describes.
+    /// Whether a record was stored, or a transaction's `Settle` was applied. Call it once [`Self::is_done`] holds. A
+    /// deleted queue fails only a record, and only in the cases that the module `missed` describes.
     pub(crate) fn stored(&self) -> Result<(), QueueError> {
-        let TicketPosition::Record(index) = self.position else {
+        let ReplyPosition::Record(index) = self.position else {
             return match self.reply()? {
                 OperationReply::Settled(faults) if !faults.is_empty() => Err(leases_ended()),
                 _ => Ok(()),

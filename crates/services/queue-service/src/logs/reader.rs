@@ -11,7 +11,7 @@ use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::{blocking, spawn};
 
-use super::cache::{MARK_DISTANCE, MarkedBatch, MarkedCursor};
+use super::cache::{BatchCursor, SEEK_POINT_DISTANCE, SeekableBatch};
 use super::leader::{ServedLog, unavailable};
 use super::protocol::LeaderFault;
 use super::records::{TRANSFER_BYTES_MAX, overhead_bytes, payload_bytes};
@@ -114,7 +114,7 @@ struct OffsetReader<'a> {
     served: &'a ServedLog,
     isolation: Isolation,
     effort: ReadEffort,
-    cursor: Option<MarkedCursor>,
+    cursor: Option<BatchCursor>,
     /// What the last log read returned beyond the cursor's batch.
     ahead: VecDeque<Batch>,
     /// The offsets for which `ahead` has all records.
@@ -193,13 +193,13 @@ impl<'a> OffsetReader<'a> {
     }
 
     /// A cursor for the batch that holds an offset; `None` for a marker or an aborted batch.
-    fn open(&mut self, offset: Offset) -> Result<Option<MarkedCursor>, ReadHalt> {
+    fn open(&mut self, offset: Offset) -> Result<Option<BatchCursor>, ReadHalt> {
         let (cache, log) = (
             &self.served.service.queue_logs.batches,
             self.served.id.key(),
         );
-        let marked = match cache.find(log, offset) {
-            Some(marked) => marked,
+        let seekable = match cache.find(log, offset) {
+            Some(seekable) => seekable,
             None => {
                 let Some(mut batch) = self.batch_at(offset)? else {
                     return Ok(None);
@@ -209,22 +209,22 @@ impl<'a> OffsetReader<'a> {
                 if is_compressed && self.effort < ReadEffort::Decompress {
                     return Err(ReadHalt::Needs(ReadEffort::Decompress));
                 }
-                let is_long = header.end_offset().since(header.base_offset()) > MARK_DISTANCE;
+                let is_long = header.end_offset().since(header.base_offset()) > SEEK_POINT_DISTANCE;
                 if is_long && !is_compressed && self.effort > ReadEffort::Memory {
                     // Cached batches are read on runtime threads, so copy this one out of the mapped file.
                     batch = Batch::parse(batch.to_bytes()).unwrap_or(batch);
                 }
-                let marked = Arc::new(MarkedBatch::new(&batch));
+                let seekable = Arc::new(SeekableBatch::new(&batch));
                 let may_be_aborted = batch.header().is_transactional()
                     && self.isolation == Isolation::ReadUncommitted;
                 if (is_long || is_compressed) && !may_be_aborted {
-                    cache.insert(log, marked.clone());
+                    cache.insert(log, seekable.clone());
                 }
-                marked
+                seekable
             }
         };
-        self.opened_bytes += marked.bytes;
-        Ok(Some(MarkedCursor::new(marked)))
+        self.opened_bytes += seekable.bytes;
+        Ok(Some(BatchCursor::new(seekable)))
     }
 
     fn batch_at(&mut self, offset: Offset) -> Result<Option<Batch>, ReadHalt> {
@@ -252,8 +252,8 @@ impl<'a> OffsetReader<'a> {
         self.opened_bytes += stored_bytes - read.bytes;
         self.ahead_offsets = offset..read.next_offset;
         self.ahead.clear();
-        for mut run in read.batches {
-            (self.ahead).extend(std::iter::from_fn(|| Batch::split_off(&mut run).ok()));
+        for mut bytes in read.batches {
+            (self.ahead).extend(std::iter::from_fn(|| Batch::split_off(&mut bytes).ok()));
         }
         Ok(self.take_ahead(offset))
     }

@@ -1,4 +1,4 @@
-//! One round of a link: its operations and records, which of them are sent, and the outcomes for their tickets. No I/O.
+//! One round of a link: its operations and records, which of them are sent, and the replies to their callers. No I/O.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use topology::{Publication, QueueDefinition, QueueStorage};
 
 use super::missed::MissedRecords;
-use super::pending::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
+use super::pending::{PendingReply, ReplyPosition, RoundReplies, SharedOutcome};
 use super::records::{BATCH_BYTES_MAX, RecordDraft};
 use crate::QueueError;
 
@@ -29,11 +29,11 @@ const OPERATIONS_BYTES_MAX: usize = 512 << 10;
 
 /// A round that acknowledges or rejects this many messages accepts no more. In the engine, each of them may be a
 /// separate run.
-const SETTLED_MAX: u32 = 20_000;
+const SETTLEMENT_MESSAGES_MAX: u32 = 20_000;
 
 #[derive(Debug)]
 pub(super) struct LinkRound {
-    pub(super) outcome: Arc<TicketOutcome>,
+    pub(super) outcome: Arc<SharedOutcome>,
     pub(super) created: Instant,
     /// Whether operations may still be added.
     pub(super) is_open: bool,
@@ -51,7 +51,7 @@ pub(super) struct LinkRound {
     pub(super) batch: Option<Batch>,
     queues: BTreeMap<QueueNumber, QueueUse>,
     operation_bytes: usize,
-    settled: u64,
+    settlement_messages: u64,
     /// Why the batch was dropped, if a full disk refused it.
     no_space: Option<String>,
 }
@@ -73,7 +73,7 @@ struct QueueUse {
     /// The index of the queue's last operation.
     last: Option<usize>,
     /// The exclusive end of the message ids in the queue's last operation, if that is a `Settle`.
-    settled_end: u64,
+    settlement_end: u64,
 }
 
 impl LinkRound {
@@ -91,7 +91,7 @@ impl LinkRound {
             batch: None,
             queues: BTreeMap::new(),
             operation_bytes: 0,
-            settled: 0,
+            settlement_messages: 0,
             no_space: None,
         }
     }
@@ -101,7 +101,7 @@ impl LinkRound {
         self.is_open
             && self.records.bytes() + bytes <= BATCH_BYTES_MAX
             && self.operation_bytes < OPERATIONS_BYTES_MAX
-            && self.settled < SETTLED_MAX.into()
+            && self.settlement_messages < SETTLEMENT_MESSAGES_MAX.into()
     }
 
     /// Whether records of this priority may join the round. A full disk refuses a batch as a whole.
@@ -124,7 +124,7 @@ impl LinkRound {
         queues: &[Arc<QueueDefinition>],
         publication: &Publication,
         now: Timestamp,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let run = self.add_record(publication, now);
         for queue in queues {
             self.is_transient &= may_lose(queue, publication.is_transient);
@@ -143,17 +143,17 @@ impl LinkRound {
             let operation = QueueOperation::Enqueue(run);
             (self.operations).push(RoundOperation::new(queue.number, operation, true));
         }
-        self.ticket(TicketPosition::Record(run.first))
+        self.pending_reply(ReplyPosition::Record(run.first))
     }
 
-    /// Adds records from a list's intake. The ticket's reply is the list's mark after these records.
+    /// Adds records from a list's intake. The reply is the list's mark after these records.
     pub(super) fn enqueue_once(
         &mut self,
         queue: &Arc<QueueDefinition>,
         mut mark: Offset,
         records: &[(Offset, Publication)],
         now: Timestamp,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let mut runs: Vec<(Offset, EnqueueRun)> = Vec::new();
         for (offset, publication) in records {
             let next = self.add_record(publication, now);
@@ -168,16 +168,16 @@ impl LinkRound {
                 _ => runs.push((*offset, next)),
             }
         }
-        let mut ticket = RoundTicket::finished(Ok(()));
+        let mut pending = PendingReply::finished(Ok(()));
         for (first, run) in runs {
-            ticket = self.push(
+            pending = self.push(
                 (queue.number, Some(queue)),
                 QueueOperation::EnqueueOnce { mark, first, run },
                 true,
             );
             mark = first.plus(run.count.into());
         }
-        ticket
+        pending
     }
 
     fn add_record(&mut self, publication: &Publication, now: Timestamp) -> EnqueueRun {
@@ -197,14 +197,14 @@ impl LinkRound {
         (queue, definition): (QueueNumber, Option<&Arc<QueueDefinition>>),
         operation: QueueOperation,
         needs_batch: bool,
-    ) -> RoundTicket {
+    ) -> PendingReply {
         let used = self.queues.entry(queue).or_default();
         if let Some(definition) = definition {
             used.define(definition);
         }
         let ids = match &operation {
             QueueOperation::Settle(runs, _) => {
-                self.settled += runs
+                self.settlement_messages += runs
                     .iter()
                     .map(|run| u64::from(run.messages.count))
                     .sum::<u64>();
@@ -222,26 +222,26 @@ impl LinkRound {
         let added = RoundOperation::new(queue, operation, needs_batch);
         let is_lasting = added.is_lasting();
         // Only ascending ids merge, so that a fault belongs to exactly one caller.
-        let last = used.last.filter(|_| ids.start >= used.settled_end);
+        let last = used.last.filter(|_| ids.start >= used.settlement_end);
         let merged = last.and_then(|last| Some((last, self.operations[last].merge(&added)?)));
         let (index, bytes) = merged.unwrap_or_else(|| {
             let bytes = operation_bytes(&added.operation);
             self.operations.push(added);
             (self.operations.len() - 1, bytes)
         });
-        let earlier_end = merged.map_or(0, |_| used.settled_end);
-        (used.last, used.settled_end) = (Some(index), ids.end.max(earlier_end));
+        let earlier_end = merged.map_or(0, |_| used.settlement_end);
+        (used.last, used.settlement_end) = (Some(index), ids.end.max(earlier_end));
         self.operation_bytes += bytes;
-        self.ticket(TicketPosition::Operation {
+        self.pending_reply(ReplyPosition::Operation {
             index,
             is_lasting,
             ids,
         })
     }
 
-    fn ticket(&self, position: TicketPosition) -> RoundTicket {
+    fn pending_reply(&self, position: ReplyPosition) -> PendingReply {
         let outcome = self.outcome.clone();
-        RoundTicket { outcome, position }
+        PendingReply { outcome, position }
     }
 
     /// The queues that must be configured before the operations apply.
@@ -273,8 +273,8 @@ impl LinkRound {
         self.no_space = Some(reason);
     }
 
-    /// Fails the round's tickets. From now on only the operations for which [`RoundOperation::is_lasting`] holds are
-    /// sent.
+    /// Fails the round's pending replies. From now on only the operations for which [`RoundOperation::is_lasting`]
+    /// holds are sent.
     pub(super) fn fail(&mut self, error: QueueError) {
         (self.batch, self.records) = (None, RecordDraft::default());
         self.is_open = false;
@@ -286,7 +286,7 @@ impl LinkRound {
         !self.outcome.is_done() || self.operations.iter().any(RoundOperation::is_lasting)
     }
 
-    /// Gives the tickets their replies, one per operation. Returns the records that still need a verdict.
+    /// Completes the pending replies, one per operation. Returns the records that still need a verdict.
     pub(super) fn complete(self, replies: Vec<OperationReply>) -> Vec<MissedRecords> {
         let mut outcome = RoundReplies::default();
         let mut missed = Vec::new();
@@ -310,7 +310,7 @@ impl LinkRound {
                 && let Some(used) = self.queues.get(&one.queue)
                 && let Some(queue) = used.definition.clone()
             {
-                let verdict = Arc::new(TicketOutcome::default());
+                let verdict = Arc::new(SharedOutcome::default());
                 let records = run.first..run.first + run.count;
                 outcome.missed.push((records, verdict.clone()));
                 missed.push(MissedRecords {
@@ -359,8 +359,8 @@ impl RoundOperation {
         }
     }
 
-    /// Whether the operation must be applied however late, even after its ticket has failed. Otherwise a consumer or
-    /// its leases would outlive their client.
+    /// Whether the operation must be applied however late, even after its caller has got an error. Otherwise a
+    /// consumer or its leases would outlive their client.
     fn is_lasting(&self) -> bool {
         use QueueOperation::{Detach, ReleaseOwner, SetLimit, Settle};
         let operation = &self.operation;
@@ -443,7 +443,7 @@ pub(crate) fn split_settlement(operation: &mut QueueOperation) -> Option<QueueOp
     if !matches!(runs.first()?.claim, LeaseClaim::Serial(_)) {
         return None;
     }
-    let rest = split_off(runs, SETTLED_MAX, |run| &mut run.messages);
+    let rest = split_off(runs, SETTLEMENT_MESSAGES_MAX, |run| &mut run.messages);
     (!rest.is_empty()).then(|| QueueOperation::Settle(std::mem::replace(runs, rest), *how))
 }
 

@@ -31,7 +31,7 @@ pub(super) struct LinkSession {
     /// The last round that is known to be applied.
     pub(super) last_applied: u64,
     /// Counts how often sending has restarted, so that several rounds that fail together cause only one restart.
-    pass: u64,
+    restart_count: u64,
     pub(super) events_seen: u64,
     unacknowledged: usize,
     /// The send time of the latest request that a leader has answered. No leader counts the session timeout from an
@@ -49,7 +49,7 @@ pub(super) struct SentRound {
     configures: Vec<(QueueNumber, QueueOperation)>,
     state: SendState,
     /// The number of attempts that may have taken effect.
-    doubts: u32,
+    uncertain_attempts: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub(super) struct RoundAttempt {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AttemptTag {
     pub(super) session: QueueSessionId,
-    pass: u64,
+    restart_count: u64,
     /// `None` for `Open`.
     sequence: Option<u64>,
     pub(super) has_batch: bool,
@@ -87,7 +87,7 @@ impl LinkSession {
             rounds: VecDeque::new(),
             last_sequence: 0,
             last_applied: 0,
-            pass: 0,
+            restart_count: 0,
             events_seen: 0,
             unacknowledged: 0,
             heard: Instant::now(),
@@ -128,7 +128,7 @@ impl LinkSession {
             sequence: self.last_sequence,
             configures,
             state: SendState::Due,
-            doubts: 0,
+            uncertain_attempts: 0,
         });
     }
 
@@ -136,7 +136,7 @@ impl LinkSession {
     pub(super) fn next_attempt(&mut self) -> Option<RoundAttempt> {
         let mut tag = AttemptTag {
             session: self.id,
-            pass: self.pass,
+            restart_count: self.restart_count,
             sequence: None,
             has_batch: false,
             is_transient: false,
@@ -150,7 +150,7 @@ impl LinkSession {
         }
         let sent = (self.rounds.iter_mut()).find(|sent| sent.state == SendState::Due)?;
         sent.state = SendState::Sent;
-        sent.doubts += 1;
+        sent.uncertain_attempts += 1;
         let batch = sent.round.batch.clone();
         (tag.sequence, tag.has_batch) = (Some(sent.sequence), batch.is_some());
         // An empty round may be for a window's topic, which must not get an unsynced tail.
@@ -190,7 +190,8 @@ impl LinkSession {
         let sent = (self.rounds.iter_mut()).find(|sent| Some(sent.sequence) == tag.sequence);
         let state = match sent {
             Some(sent) => {
-                sent.doubts -= u32::from(!matches!(answer, Err(LeaderFault::Unknown(_))));
+                sent.uncertain_attempts -=
+                    u32::from(!matches!(answer, Err(LeaderFault::Unknown(_))));
                 if let (Err(LeaderFault::NoSpace(reason)), true) = (answer, tag.has_batch) {
                     sent.round.drop_batch(reason.clone());
                 }
@@ -198,10 +199,10 @@ impl LinkSession {
             }
             None => self.opening,
         };
-        if state == SendState::Applied || tag.pass != self.pass {
+        if state == SendState::Applied || tag.restart_count != self.restart_count {
             return false;
         }
-        self.pass += 1;
+        self.restart_count += 1;
         let states = self.rounds.iter_mut().map(|sent| &mut sent.state);
         for state in states.chain([&mut self.opening]) {
             if *state == SendState::Sent {
@@ -235,7 +236,7 @@ impl LinkSession {
 
 impl SentRound {
     pub(super) fn may_have_applied(&self) -> bool {
-        self.doubts > 0 || self.state == SendState::Applied
+        self.uncertain_attempts > 0 || self.state == SendState::Applied
     }
 }
 

@@ -27,7 +27,7 @@ use super::protocol::{
 };
 use super::records::record_bytes;
 use super::session::{RoundAttempt, UNACKNOWLEDGED_MAX};
-use super::{ANSWER_WAIT_MAX, RoundTicket};
+use super::{ANSWER_WAIT_MAX, PendingReply};
 use crate::QueueError;
 
 struct LinkBench {
@@ -76,7 +76,7 @@ impl LinkBench {
         bench
     }
 
-    fn publish(&mut self) -> RoundTicket {
+    fn publish(&mut self) -> PendingReply {
         let publication = Publication {
             value: Some(Bytes::from_static(b"body")),
             ..Publication::default()
@@ -86,11 +86,11 @@ impl LinkBench {
         round.enqueue(queues, &publication, Timestamp::default())
     }
 
-    fn submit(&mut self, operation: QueueOperation) -> RoundTicket {
+    fn submit(&mut self, operation: QueueOperation) -> PendingReply {
         (self.ledger).submit((self.queue.number, Some(&self.queue)), operation)
     }
 
-    fn take(&mut self, count: u32) -> RoundTicket {
+    fn take(&mut self, count: u32) -> PendingReply {
         let taker = MessageTaker::Request(LeaseTerm::Session, None);
         self.submit(QueueOperation::Take { count, taker })
     }
@@ -190,10 +190,10 @@ fn every_publish_is_stored_once_whatever_is_lost_delayed_or_reordered() {
     let mut chance = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..50 {
         let mut bench = LinkBench::new(FieldTable::default());
-        let (mut tickets, mut sent, mut late) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut pending_replies, mut sent, mut late) = (Vec::new(), Vec::new(), Vec::new());
         for _ in 0..300 {
             match chance.random_range(0..6) {
-                0 => tickets.push(bench.publish()),
+                0 => pending_replies.push(bench.publish()),
                 1 | 2 => sent.extend(bench.next()),
                 3 if !late.is_empty() => {
                     bench.apply(&late.swap_remove(chance.random_range(0..late.len())));
@@ -219,8 +219,12 @@ fn every_publish_is_stored_once_whatever_is_lost_delayed_or_reordered() {
             bench.ledger.answered(attempt.tag, lost);
         }
         bench.drain();
-        assert!(tickets.iter().all(|ticket| ticket.stored().is_ok()));
-        assert_eq!(bench.counts().ready, tickets.len() as u64);
+        assert!(
+            pending_replies
+                .iter()
+                .all(|pending| pending.stored().is_ok())
+        );
+        assert_eq!(bench.counts().ready, pending_replies.len() as u64);
     }
 }
 
@@ -229,19 +233,19 @@ fn publishes_merge_and_only_those_beyond_the_limit_are_refused() {
     let reject = FieldValue::from("reject-publish");
     let arguments = FieldTable::default().with("x-max-length", FieldValue::from(2_i64));
     let mut bench = LinkBench::new(arguments.with("x-overflow", reject));
-    let tickets = [(); 4].map(|()| bench.publish());
+    let pending_replies = [(); 4].map(|()| bench.publish());
     assert_eq!(bench.drain(), 2, "one to open, one round");
-    let is_full = |ticket: RoundTicket| match ticket.stored() {
+    let is_full = |pending: PendingReply| match pending.stored() {
         Err(QueueError::QueueFull { .. }) => true,
         stored => stored.map(|()| false).unwrap(),
     };
-    assert_eq!(tickets.map(is_full), [false, false, true, true]);
+    assert_eq!(pending_replies.map(is_full), [false, false, true, true]);
 }
 
 #[test]
 fn merged_settles_report_only_their_own_faults() {
     let mut bench = LinkBench::holding(3);
-    let tickets = [accept(0, 2), accept(2, 2), accept(1, 1)].map(|it| bench.submit(it));
+    let pending_replies = [accept(0, 2), accept(2, 2), accept(1, 1)].map(|it| bench.submit(it));
     let attempt = bench.next().unwrap();
     assert_eq!(operations(&attempt), [accept(0, 4), accept(1, 1)]);
     bench.apply(&attempt);
@@ -250,7 +254,7 @@ fn merged_settles_report_only_their_own_faults() {
         let faults = id.map(|id| (run(id, 1), LeaseFault::Unknown));
         OperationReply::Settled(faults.into_iter().collect())
     };
-    let replies = tickets.map(|ticket| ticket.reply().unwrap());
+    let replies = pending_replies.map(|pending| pending.reply().unwrap());
     assert_eq!(replies, [None, Some(3), Some(1)].map(faults));
 }
 
@@ -263,8 +267,8 @@ fn on_a_full_disk_acknowledgements_pass_but_not_those_of_a_transaction() {
     let full = Err(LeaderFault::NoSpace("full".into()));
     assert!(bench.ledger.answered(attempt.tag, full));
     bench.drain();
-    for ticket in [published, tied] {
-        assert!(matches!(ticket.stored(), Err(QueueError::NoSpace { .. })));
+    for pending in [published, tied] {
+        assert!(matches!(pending.stored(), Err(QueueError::NoSpace { .. })));
     }
     assert_eq!(plain.reply().unwrap(), OperationReply::Settled(Vec::new()));
     assert_eq!((bench.counts().ready, bench.counts().held), (0, 1));
@@ -307,12 +311,12 @@ fn after_the_deadline_settles_still_apply_and_late_takes_are_returned() {
     bench.drain();
     let taken = bench.take(1);
     let in_flight = bench.next().unwrap();
-    let (published, settled) = (bench.publish(), bench.submit(accept(0, 1)));
+    let (published, accepted) = (bench.publish(), bench.submit(accept(0, 1)));
     bench
         .ledger
         .tick(Instant::now() + ANSWER_WAIT_MAX, ANSWER_WAIT_MAX);
-    for ticket in [taken, settled] {
-        let reply = ticket.reply();
+    for pending in [taken, accepted] {
+        let reply = pending.reply();
         assert!(matches!(reply, Err(QueueError::OutcomeUnknown { .. })));
     }
     let stored = published.stored();

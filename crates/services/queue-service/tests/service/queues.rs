@@ -95,12 +95,12 @@ impl TestQueue {
 
     /// Publishes without waiting in between; all must be confirmed.
     pub(crate) async fn publish(&self, bodies: &[String]) {
-        let mut tickets = Vec::new();
+        let mut publishes = Vec::new();
         for body in bodies {
-            tickets.push(self.send(body).await);
+            publishes.push(self.send(body).await);
         }
-        for ticket in tickets {
-            ticket.wait().await.expect("confirmed");
+        for publish in publishes {
+            publish.wait().await.expect("confirmed");
         }
     }
 
@@ -137,8 +137,8 @@ impl TestQueue {
     /// All leases must still be held.
     pub(crate) async fn settle(&self, deliveries: &[QueueDelivery], how: Settlement) {
         let leases: Vec<_> = deliveries.iter().map(|delivery| delivery.lease).collect();
-        let settled = self.queues.settle(&self.queue, &leases, how).wait().await;
-        assert_eq!(settled.expect("settled"), []);
+        let faults = self.queues.settle(&self.queue, &leases, how).wait().await;
+        assert_eq!(faults.expect("settled"), []);
     }
 
     /// Receives and accepts this many messages, and returns their bodies.

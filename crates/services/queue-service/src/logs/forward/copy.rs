@@ -24,30 +24,30 @@ pub(super) fn queuing(
     copy: Publication,
 ) -> BoxFuture<'static, PendingCopy> {
     let queuing = async move {
-        let ticket = service
+        let publishing = service
             .publish_as(SpacePriority::Forwarding, std::slice::from_ref(&copy))
             .await;
         let rejects =
             |it: &Arc<QueueDefinition>| it.settings.overflow == QueueOverflow::RejectAndDeadLetter;
         (
             service,
-            ticket,
+            publishing,
             copy.queues.iter().any(rejects).then_some(copy),
         )
     };
     // Without `unconstrained`, tokio's cooperative yielding would look to the caller like a wait for memory.
     unconstrained(queuing)
-        .map(|(service, ticket, copy)| stored(service, ticket, copy).boxed())
+        .map(|(service, publishing, copy)| stored(service, publishing, copy).boxed())
         .boxed()
 }
 
 /// Waits for a copy's outcome. `copy` is `Some` only if its target dead-letters the messages that it refuses.
 async fn stored(
     service: Arc<QueueService>,
-    ticket: PublishTicket,
+    publishing: PublishTicket,
     copy: Option<Publication>,
 ) -> Result<(), QueueError> {
-    let stored = ticket.wait().await;
+    let stored = publishing.wait().await;
     if let (Err(QueueError::QueueFull { .. }), Some(copy)) = (&stored, copy)
         && keeps_refused(&service, copy).await
     {

@@ -23,7 +23,7 @@ pub(super) struct LiveMessages {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct ShortRule {
+pub(super) struct LowDiskRule {
     /// Whether this rule last chose `Advance`. It never does so twice in a row, so that a steady consumer cannot keep
     /// the mover from copying.
     has_advanced: bool,
@@ -31,7 +31,7 @@ pub(super) struct ShortRule {
     pub(super) is_copying: bool,
 }
 
-impl ShortRule {
+impl LowDiskRule {
     /// `None` if there is nothing to do beyond the usual rule.
     pub(super) fn decide(
         &mut self,

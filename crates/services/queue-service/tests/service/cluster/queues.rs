@@ -33,17 +33,17 @@ async fn a_killed_leader_neither_loses_nor_repeats_a_message_and_leases_stay_val
     let (halfway, is_halfway) = tokio::sync::oneshot::channel();
     let publishing = async {
         publisher.publish(&sent[..1000]).await;
-        let mut tickets = Vec::new();
+        let mut publishes = Vec::new();
         let mut halfway = Some(halfway);
         for (index, body) in sent[1000..].iter().enumerate() {
-            tickets.push(publisher.send(body).await);
+            publishes.push(publisher.send(body).await);
             if let Some(halfway) = halfway.take_if(|_| index == 500) {
                 halfway.send(()).unwrap();
             }
             tokio::task::yield_now().await;
         }
-        for ticket in tickets {
-            ticket.wait().await.expect("confirmed");
+        for publish in publishes {
+            publish.wait().await.expect("confirmed");
         }
     };
     let killing = async {

@@ -58,9 +58,9 @@ async fn a_broker_that_is_cut_off_neither_routes_nor_calls_anything_unknown() {
         message: MessageId(0),
         claim: LeaseClaim::Serial(1),
     }];
-    let settled = lost.settle(&old.queue, &leases, Settlement::Accept);
-    let settled = settled.wait().await;
-    assert!(matches!(settled, Err(QueueError::Unavailable { .. })));
+    let accepting = lost.settle(&old.queue, &leases, Settlement::Accept);
+    let accepted = accepting.wait().await;
+    assert!(matches!(accepted, Err(QueueError::Unavailable { .. })));
 
     stage.network.heal();
     let message = message_for("new");

@@ -64,8 +64,8 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
     let every_other: Vec<_> = held.iter().step_by(2).cloned().collect();
     queue.settle(&every_other, Settlement::Reject).await;
     queue.reaches((0, 22_500, 22_500)).await;
-    let settled = commands();
-    assert!(settled > before);
+    let after_reject = commands();
+    assert!(after_reject > before);
     assert_eq!(
         node.queues
             .redrive(&queue.queue, None)
@@ -75,7 +75,7 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
         22_500
     );
     queue.reaches((22_500, 22_500, 0)).await;
-    eventually("five pieces", async || commands() >= settled + 5).await;
+    eventually("five pieces", async || commands() >= after_reject + 5).await;
     let leases: Vec<_> = held.iter().map(|delivery| delivery.lease).collect();
     let accepted = node
         .queues

@@ -127,13 +127,13 @@ async fn a_power_cut_takes_only_the_last_transient_messages_and_a_kill_takes_non
         let transient = declare(&node, "transient", false, None).await;
         let durable = durable_beside(&node, &transient).await;
         let sent = numbered(&"m".repeat(500), 60);
-        let mut tickets = Vec::new();
+        let mut publishes = Vec::new();
         for body in &sent[..30] {
-            tickets.extend([durable.send(body).await, transient.send(body).await]);
+            publishes.extend([durable.send(body).await, transient.send(body).await]);
             tokio::task::yield_now().await;
         }
-        for ticket in tickets {
-            ticket.wait().await.unwrap();
+        for publish in publishes {
+            publish.wait().await.unwrap();
         }
         transient.publish(&sent[30..]).await;
         let is_kill = seed < 2;

@@ -104,10 +104,10 @@ async fn commits_leave_a_followers_ballast_to_what_frees_space() {
         stage.broker(2).least_headroom(&BTreeSet::new()).1 == 0
     };
     let mut stored = 0;
-    for round in 0..300 {
+    for number in 0..300 {
         eventually("the disk is measured", is_full).await;
         // It refuses those that it coordinates.
-        let committed = commit(&stage, &format!("g{round}"), 3000).await;
+        let committed = commit(&stage, &format!("g{number}"), 3000).await;
         stored += usize::from(committed.is_ok());
     }
     let ballast = stage.file_bytes(2, "ballast");
@@ -381,15 +381,15 @@ impl Objects {
 async fn publish(queue: &TestQueue, bytes: usize) -> (usize, usize) {
     static SENT: AtomicUsize = AtomicUsize::new(0);
     let count = 100_000_usize.div_ceil(bytes + 400);
-    let mut tickets = Vec::new();
+    let mut publishes = Vec::new();
     for _ in 0..count {
         let number = SENT.fetch_add(1, Ordering::Relaxed);
         let body = format!("{number:08}{}", " ".repeat(bytes - 8));
-        tickets.push(queue.send(&body).await);
+        publishes.push(queue.send(&body).await);
     }
     let mut stored = 0;
-    for ticket in tickets {
-        match ticket.wait().await {
+    for publish in publishes {
+        match publish.wait().await {
             Ok(()) => stored += 1,
             Err(error) => assert!(matches!(error, QueueError::NoSpace { .. }), "{error}"),
         }
