@@ -28,12 +28,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let mut round = 0_u32;
         loop {
             let next = tokio::time::sleep(INTERVAL);
-            let (mut leads, are_in_sync) = leaderships(&broker);
-            if !are_in_sync {
+            let mut own = leaderships(&broker);
+            if !own.are_in_sync {
                 tokio::time::sleep(FIRST_ANSWER_WAIT).await;
-                (leads, _) = leaderships(&broker);
+                own = leaderships(&broker);
             }
-            broker.gossip.publish_leaderships(leads);
+            broker.gossip.publish_leaderships(own.leads);
             if round.is_multiple_of(SWEEP_EVERY) {
                 sweep(&broker);
             }
@@ -51,7 +51,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Publishes this broker's leaderships with their in-sync sets.
 pub(crate) fn publish_leaderships(broker: &Broker) {
-    broker.gossip.publish_leaderships(leaderships(broker).0);
+    broker.gossip.publish_leaderships(leaderships(broker).leads);
 }
 
 /// Drops gossip about deleted topics, if the local metadata is current.
@@ -62,8 +62,14 @@ fn sweep(broker: &Broker) {
     }
 }
 
-/// The groups that this broker leads, and whether all voters of the partitions among them are in sync.
-fn leaderships(broker: &Broker) -> (Vec<(GroupId, LeaderView)>, bool) {
+/// The groups that this broker leads.
+struct OwnLeaderships {
+    leads: Vec<(GroupId, LeaderView)>,
+    /// Whether all voters of the partitions among `leads` are in sync.
+    are_in_sync: bool,
+}
+
+fn leaderships(broker: &Broker) -> OwnLeaderships {
     let here = broker.replica();
     let mut leads = Vec::new();
     let mut are_in_sync = true;
@@ -96,5 +102,5 @@ fn leaderships(broker: &Broker) -> (Vec<(GroupId, LeaderView)>, bool) {
             leads.push((open.id, view));
         }
     }
-    (leads, are_in_sync)
+    OwnLeaderships { leads, are_in_sync }
 }

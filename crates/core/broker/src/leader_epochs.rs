@@ -18,16 +18,17 @@ impl Broker {
     ) -> Option<(BrokerId, Term)> {
         let own = self.partitions.find(topic, partition).ok();
         let own = own.map(|found| found.partition);
-        let known = self.newest_leader(topic, partition, own.as_deref())?;
-        let is_heard = own.is_none_or(|own| hears_leader(&own, known.1));
-        is_heard.then_some(known)
+        let (leader, term) = self.newest_leader(topic, partition, own.as_deref())?;
+        let is_heard = own.is_none_or(|own| hears_leader(&own, term));
+        is_heard.then_some((leader, term))
     }
 
     /// The broker that leads a partition, as far as this one knows, with or without recent contact.
     pub fn leader_of(&self, topic: &TopicName, partition: PartitionIndex) -> Option<BrokerId> {
         let own = self.partitions.find(topic, partition).ok();
         let own = own.as_ref().map(|found| &*found.partition);
-        Some(self.newest_leader(topic, partition, own)?.0)
+        let (leader, _) = self.newest_leader(topic, partition, own)?;
+        Some(leader)
     }
 
     /// This broker and its epoch, if it leads with a valid lease.
@@ -57,10 +58,10 @@ impl Broker {
         let gossiped = gossiped.map(|gossiped| (Some(gossiped.leader), gossiped.term));
         // A term has one leader, so the local replica is as reliable as gossip. Gossip from an older term is stale.
         let (leader, term) = match (own, gossiped) {
-            (Some(own), Some(gossiped))
-                if gossiped.1 > own.1 || (gossiped.1 == own.1 && own.0.is_none()) =>
+            (Some((own_leader, own_term)), Some((leader, term)))
+                if term > own_term || (term == own_term && own_leader.is_none()) =>
             {
-                gossiped
+                (leader, term)
             }
             (own, gossiped) => own.or(gossiped)?,
         };

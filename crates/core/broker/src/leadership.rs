@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 use crate::Broker;
 use crate::cluster_gossip::LeaderView;
-use crate::partitions::{LocalPartition, OpenTopic};
+use crate::partitions::{LocalPartition, Located, OpenTopic};
 use decide::{LeadershipInputs, preferred_target, transfer_target};
 
 /// The mean interval between leadership checks.
@@ -80,7 +80,11 @@ impl Broker {
     pub(crate) async fn transfer_all_leaderships(&self) -> usize {
         let mut given: HashMap<ReplicaId, u64> = HashMap::new();
         let mut due = Vec::new();
-        for (topic, local) in self.led() {
+        for Located {
+            topic,
+            partition: local,
+        } in self.led()
+        {
             if let Some(to) = transfer_target(&self.facts(&topic, &local), &given) {
                 *given.entry(to).or_default() += 1;
                 let group = (topic.topic.id(), local.partition);
@@ -147,7 +151,11 @@ impl Broker {
         let now = Instant::now();
         let mut kept = EligibleSince::new();
         let mut due = Vec::new();
-        for (topic, local) in self.led() {
+        for Located {
+            topic,
+            partition: local,
+        } in self.led()
+        {
             let placed = topic.topic.partition(local.partition);
             // The common case. Skipping it early saves most of an idle broker's work.
             if placed.is_some_and(|placed| placed.replicas.first() == Some(&self.replica())) {
@@ -190,7 +198,7 @@ impl Broker {
     pub(crate) fn has_transferable_leadership(&self) -> bool {
         let given = HashMap::new();
         let mut led = self.led().into_iter();
-        led.any(|(topic, local)| transfer_target(&self.facts(&topic, &local), &given).is_some())
+        led.any(|it| transfer_target(&self.facts(&it.topic, &it.partition), &given).is_some())
     }
 
     /// The replica that a partition's leader, on any broker, would choose if it drained now.
@@ -205,10 +213,10 @@ impl Broker {
     }
 
     /// The open partitions that this broker leads.
-    fn led(&self) -> Vec<(Arc<OpenTopic>, Arc<LocalPartition>)> {
+    fn led(&self) -> Vec<Located> {
         let mut open = self.partitions.open();
-        open.retain(|(_, local)| {
-            let group = &local.group;
+        open.retain(|it| {
+            let group = &it.partition.group;
             group.serves() && group.stopped().is_none()
         });
         open

@@ -141,11 +141,11 @@ async fn reconfigure(broker: &Broker, group: &GroupHandle, name: &'static str) -
 /// Advances all moving partitions led here and records completed moves. Returns whether any local replica is moving,
 /// since it may lead soon.
 async fn step_all(broker: &Broker) -> bool {
-    let (moving, are_there_more) = moving(broker);
-    if moving.is_empty() {
-        return are_there_more;
+    let LocalMoves { led, has_others } = local_moves(broker);
+    if led.is_empty() {
+        return has_others;
     }
-    let completed: Vec<CompletedMove> = stream::iter(moving)
+    let completed: Vec<CompletedMove> = stream::iter(led)
         .map(|moving| step(broker, moving))
         .buffer_unordered(MOVES_AT_A_TIME)
         .filter_map(|completed| async move { completed })
@@ -170,10 +170,17 @@ async fn step_all(broker: &Broker) -> bool {
     true
 }
 
-/// The moving partitions that this broker leads, and whether it has replicas of other moving partitions.
-fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
-    let mut moving = Vec::new();
-    let mut are_there_more = false;
+/// The moving partitions that have a replica on this broker.
+struct LocalMoves {
+    /// The partitions that this broker leads.
+    led: Vec<MovingPartition>,
+    /// Whether this broker has replicas of other moving partitions.
+    has_others: bool,
+}
+
+fn local_moves(broker: &Broker) -> LocalMoves {
+    let mut led = Vec::new();
+    let mut has_others = false;
     for topic in broker.moving_topics() {
         for (index, partition) in (0..).zip(topic.partitions()) {
             if !partition.is_moving() {
@@ -185,7 +192,7 @@ fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
             };
             let is_same = found.topic.topic.id() == topic.id();
             if is_same && found.partition.group.status().serves {
-                moving.push(MovingPartition {
+                led.push(MovingPartition {
                     topic: topic.clone(),
                     index,
                     epoch: partition.epoch,
@@ -193,11 +200,11 @@ fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
                     local: found.partition,
                 });
             } else {
-                are_there_more = true;
+                has_others = true;
             }
         }
     }
-    (moving, are_there_more)
+    LocalMoves { led, has_others }
 }
 
 /// Advances one partition; returns the move once it is complete.

@@ -86,14 +86,19 @@ impl PartitionTable {
     }
 
     /// Every open local partition, by topic name and number.
-    pub(crate) fn open(&self) -> Vec<(Arc<OpenTopic>, Arc<LocalPartition>)> {
+    pub(crate) fn open(&self) -> Vec<Located> {
         let topics = self.topics();
         let mut open: Vec<_> = topics
             .values()
             .flat_map(|topic| topic.slots.iter().map(move |slot| (topic, slot)))
-            .filter_map(|(topic, slot)| Some((topic.clone(), slot.open()?)))
+            .filter_map(|(topic, slot)| {
+                Some(Located {
+                    topic: topic.clone(),
+                    partition: slot.open()?,
+                })
+            })
             .collect();
-        open.sort_by(|(_, left), (_, right)| left.sort_key().cmp(&right.sort_key()));
+        open.sort_by(|left, right| left.partition.sort_key().cmp(&right.partition.sort_key()));
         open
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use boxed::boxed;
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 
-use crate::partitions::{LocalPartition, OpenTopic};
+use crate::partitions::{LocalPartition, Located};
 use crate::{At, Broker, ChangeError, DeleteRecordsError};
 use decide::{RetentionInputs, decide};
 
@@ -17,12 +17,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = broker.settings().retention_interval;
     let open = || {
         let open = broker.partitions.open().into_iter();
-        open.map(|one| ((one.0.topic.id(), one.1.partition), one))
+        open.map(|it| ((it.topic_id(), it.partition.partition), it))
             .collect()
     };
-    let retain = async |(topic, partition): (Arc<OpenTopic>, Arc<LocalPartition>)| {
-        if let Err(error) = broker.retain(&partition, topic.topic.id()).await {
-            let error = partition.at(error);
+    let retain = async |located: Located| {
+        if let Err(error) = broker.retain(&located.partition, located.topic_id()).await {
+            let error = located.partition.at(error);
             tracing::warn!(%error, "retention is not applied");
         }
     };

@@ -37,7 +37,11 @@ impl Broker {
         // A scrub may take hours, so each partition is looked up when its turn comes.
         let open = self.partitions.open().into_iter();
         let names: Vec<_> = open
-            .map(|(_, it)| (it.topic.clone(), it.partition))
+            .map(
+                |Located {
+                     partition: local, ..
+                 }| (local.topic.clone(), local.partition),
+            )
             .collect();
         for (topic, index) in names {
             if let Ok(found) = self.partitions.find(&topic, index) {

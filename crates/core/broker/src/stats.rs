@@ -209,7 +209,7 @@ impl Broker {
             in_doubt: self.partitions.in_doubt(),
             partitions: open
                 .iter()
-                .map(|(topic, local)| self.stats_of(topic, local))
+                .map(|it| self.stats_of(&it.topic, &it.partition))
                 .collect(),
         }
     }

@@ -36,6 +36,14 @@ pub struct RebalanceSummary {
     pub unevenness: Option<String>,
 }
 
+/// The requests of one [`Broker::reassign`] call that name the same topic.
+#[derive(Default)]
+struct TopicReassignments<'a> {
+    /// The position of each of `requests` in the call.
+    indexes: Vec<usize>,
+    requests: Vec<&'a ReassignmentRequest>,
+}
+
 impl Broker {
     /// Reassigns partitions: one result each, in request order. Each topic is proposed separately.
     #[boxed]
@@ -44,15 +52,15 @@ impl Broker {
         wishes: Vec<ReassignmentRequest>,
         validate_only: bool,
     ) -> Vec<Result<ReplicaMove, ChangeError>> {
-        let mut by_topic: BTreeMap<&TopicName, (Vec<usize>, Vec<_>)> = BTreeMap::new();
+        let mut by_topic: BTreeMap<&TopicName, TopicReassignments<'_>> = BTreeMap::new();
         for (at, wish) in wishes.iter().enumerate() {
-            let (indexes, of_topic) = by_topic.entry(&wish.topic).or_default();
-            indexes.push(at);
-            of_topic.push(wish);
+            let of_topic = by_topic.entry(&wish.topic).or_default();
+            of_topic.indexes.push(at);
+            of_topic.requests.push(wish);
         }
         let mut answers = BTreeMap::new();
-        for (indexes, of_topic) in by_topic.into_values() {
-            let decided = self.reassign_topic(&of_topic, validate_only).await;
+        for TopicReassignments { indexes, requests } in by_topic.into_values() {
+            let decided = self.reassign_topic(&requests, validate_only).await;
             answers.extend(indexes.into_iter().zip(decided));
         }
         answers.into_values().collect()

@@ -151,14 +151,14 @@ impl Broker {
         let leads =
             |partition: &LocalPartition| partition.group.status().leader == Some(self.replica());
         BrokerLoad {
-            disk_bytes: open.iter().map(|(_, partition)| partition.bytes()).sum(),
+            disk_bytes: open.iter().map(|it| it.partition.bytes()).sum(),
             replicas: open.len() as u64,
             replicas_max: Some(self.settings.replicas_max),
             free_bytes: self.replication.free_bytes(),
             headroom: self.replication.measure_headroom(),
             is_queue_memory_full: self.queue_memory_full_at()
                 == Some(self.settings.identity.broker),
-            leaders: open.iter().filter(|(_, one)| leads(one)).count() as u64,
+            leaders: open.iter().filter(|it| leads(&it.partition)).count() as u64,
             is_leaving: self.leaving.load(Ordering::Acquire) || !self.may_lead(self.replica()),
         }
     }

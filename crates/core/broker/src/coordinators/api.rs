@@ -132,7 +132,7 @@ impl Broker {
                 continue;
             };
             confirm(self, group).await?;
-            group.read(|machine| groups.extend(machine.0.overviews()));
+            group.read(|machine| groups.extend(machine.groups.overviews()));
         }
         groups.sort_by(|left, right| left.group.cmp(&right.group));
         Ok(groups)

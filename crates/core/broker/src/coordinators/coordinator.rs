@@ -165,7 +165,7 @@ impl<'a> ActiveCoordinator<'a> {
             if !self.tenure.is_checking_topics() && topics.has_changed().unwrap_or(false) {
                 topics.mark_unchanged();
                 self.group
-                    .read(|machine| self.tenure.check_topics(&machine.0));
+                    .read(|machine| self.tenure.check_topics(&machine.groups));
             }
             let decided = self.decide();
             refusals.record(decided.refused_offsets(), self.broker);
@@ -174,7 +174,7 @@ impl<'a> ActiveCoordinator<'a> {
             self.tenure.finish_round(&outcome, began.elapsed());
             if self
                 .group
-                .read(|it| it.0.ending_transactions().next().is_some())
+                .read(|it| it.groups.ending_transactions().next().is_some())
             {
                 self.broker.markers_due.notify_one();
             }
@@ -214,7 +214,7 @@ impl<'a> ActiveCoordinator<'a> {
         group.read(|machine| {
             broker.state(|cluster| {
                 self.tenure.decide(&RoundInputs {
-                    machine: &machine.0,
+                    machine: &machine.groups,
                     cluster,
                     time,
                     offsets_retention: broker.settings.offsets_retention,
@@ -249,7 +249,7 @@ async fn catch_up(
     group: &StateGroup<CoordinatorMachine>,
     queue: &mut CoordinatorQueue,
 ) {
-    let known = group.read(|machine| machine.0.metadata_index());
+    let known = group.read(|machine| machine.groups.metadata_index());
     let refuse_from = Instant::now() + QUORUM_WAIT_MAX;
     while broker.metadata.applied_index().get() < known {
         tokio::select! {

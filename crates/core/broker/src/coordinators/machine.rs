@@ -5,18 +5,20 @@ use groups::GroupsMachine;
 use replication::StateMachine;
 
 #[derive(Debug, Default)]
-pub(crate) struct CoordinatorMachine(pub(super) GroupsMachine);
+pub(crate) struct CoordinatorMachine {
+    pub(super) groups: GroupsMachine,
+}
 
 impl StateMachine for CoordinatorMachine {
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
-        self.0.apply(command)
+        self.groups.apply(command)
     }
 
     fn snapshot(&self) -> Bytes {
-        self.0.snapshot()
+        self.groups.snapshot()
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        self.0.restore(snapshot)
+        self.groups.restore(snapshot)
     }
 }

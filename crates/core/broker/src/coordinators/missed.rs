@@ -107,7 +107,7 @@ impl Broker {
         // Record the gap under the state's lock, so that no sample sees a later offset without the gap.
         coordinator.read(|machine| {
             for (id, log_start) in log_starts {
-                let committed = machine.0.committed_offset(&commit.group, &id);
+                let committed = machine.groups.committed_offset(&commit.group, &id);
                 let Some(committed) = committed.filter(|it| *it < log_start) else {
                     continue;
                 };

@@ -40,7 +40,7 @@ impl Broker {
             let mut after: Bound<GroupName> = Bound::Unbounded;
             loop {
                 let next = state.read(|machine| {
-                    self.state(|cluster| machine.0.read_positions(after, cluster, &mut groups))
+                    self.state(|cluster| machine.groups.read_positions(after, cluster, &mut groups))
                 });
                 let Some(last) = next else { break };
                 after = Bound::Excluded(last);

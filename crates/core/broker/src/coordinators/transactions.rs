@@ -40,7 +40,7 @@ impl Broker {
     pub fn next_transactions(&self) -> NextTransactions {
         NextTransactions(self.coordinators.0.each_ref().map(
             |coordinator| match coordinator.group() {
-                Some(group) => group.read(|it| it.0.next_transaction()),
+                Some(group) => group.read(|it| it.groups.next_transaction()),
                 None => TransactionNumber(0),
             },
         ))
@@ -102,7 +102,7 @@ impl Broker {
     ) -> Result<Option<TransactionRecord>, TransactionError> {
         match self.coordinators.of(id.coordinator_key()).group() {
             Some(group) if group.serves() && confirm(self, group).await.is_ok() => {
-                Ok(group.read(|it| it.0.transactions().get(id).cloned()))
+                Ok(group.read(|it| it.groups.transactions().get(id).cloned()))
             }
             _ => Err(TransactionError::NotCoordinator(id.clone())),
         }
@@ -124,7 +124,7 @@ impl Broker {
                     .filter(|it| it.serves())
                     .ok_or_else(unknown)?;
                 confirm(self, group).await?;
-                all.extend(group.read(|it| it.0.transactions().clone()));
+                all.extend(group.read(|it| it.groups.transactions().clone()));
             }
         }
         Ok(all)
@@ -137,8 +137,8 @@ impl Broker {
         let groups = self.coordinators.iter().filter_map(|it| it.group());
         for group in groups.filter(|group| group.serves()) {
             group.read(|machine| {
-                if machine.0.metadata_index() <= metadata {
-                    visit(&machine.0);
+                if machine.groups.metadata_index() <= metadata {
+                    visit(&machine.groups);
                 }
             });
         }
@@ -147,7 +147,7 @@ impl Broker {
     /// Visits the local replicas of all coordinators, wherever they are led.
     pub fn visit_coordinators(&self, visit: &mut dyn FnMut(&GroupsMachine)) {
         for group in self.coordinators.iter().filter_map(|it| it.group()) {
-            group.read(|machine| visit(&machine.0));
+            group.read(|machine| visit(&machine.groups));
         }
     }
 

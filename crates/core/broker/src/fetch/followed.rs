@@ -38,9 +38,22 @@ struct FollowedPartition {
     wanted: PartitionFetch,
     /// The partition's position in the read order. `due` has an entry under this number unless it is parked.
     turn: u64,
-    /// Set while parked: the partition, to check its lease, and the watch for changes. The partition is left out if it
-    /// has a single voter, whose lease cannot expire.
-    parked: Option<(Option<Weak<LocalPartition>>, Arc<ChangeWatch>)>,
+    parked: Option<ParkedPartition>,
+}
+
+/// What makes a parked partition due again.
+struct ParkedPartition {
+    /// The partition, to check its lease. `None` if it has a single voter, whose lease cannot expire.
+    leased: Option<Weak<LocalPartition>>,
+    /// Reports the partition's changes until it is dropped.
+    _watch: Arc<ChangeWatch>,
+}
+
+/// The partitions to read now, in the order of their turns.
+pub(super) struct DuePartitions {
+    /// The key of each partition in `wanted`.
+    pub(super) keys: Vec<u64>,
+    pub(super) wanted: Vec<PartitionFetch>,
 }
 
 impl FollowedPartitions {
@@ -119,8 +132,8 @@ impl FollowedPartitions {
         self.topics.keys()
     }
 
-    /// The partitions to read now, and their keys.
-    pub(super) fn due(&mut self, broker: &Broker) -> (Vec<u64>, Vec<PartitionFetch>) {
+    /// Wakes the parked partitions that may have changed, and returns all that are due.
+    pub(super) fn due(&mut self, broker: &Broker) -> DuePartitions {
         let mut woken = self.changed.take();
         // An error means that the broker has stopped.
         if self.tables.has_changed().unwrap_or(true) || broker.is_stopping() {
@@ -129,7 +142,8 @@ impl FollowedPartitions {
         } else if self.leases_checked.elapsed() >= LEASE_CHECK_INTERVAL {
             self.leases_checked = Instant::now();
             for (key, one) in &self.all {
-                if let Some((Some(partition), _)) = &one.parked
+                if let Some(parked) = &one.parked
+                    && let Some(partition) = &parked.leased
                     && partition.upgrade().is_none_or(|it| is_cut_off(&it))
                 {
                     woken.push(*key);
@@ -142,8 +156,10 @@ impl FollowedPartitions {
             }
         }
         let due = self.due.values();
-        due.filter_map(|key| Some((*key, self.get(*key)?.clone())))
-            .unzip()
+        let (keys, wanted) = due
+            .filter_map(|key| Some((*key, self.get(*key)?.clone())))
+            .unzip();
+        DuePartitions { keys, wanted }
     }
 
     /// Resolves when more partitions may be due.
@@ -176,7 +192,10 @@ impl FollowedPartitions {
                     .watch(&partition.group, read.ends(), *key, is_near);
                 // Read the members after registering the watch, which reports any later change of them.
                 let has_lease = is_near || partition.group.members().voters.len() > 1;
-                one.parked = Some((has_lease.then(|| Arc::downgrade(partition)), watch));
+                one.parked = Some(ParkedPartition {
+                    leased: has_lease.then(|| Arc::downgrade(partition)),
+                    _watch: watch,
+                });
                 self.due.remove(&one.turn);
             }
         }

@@ -28,10 +28,19 @@ const REFERRALS_MAX: usize = 10_000;
 #[derive(Default)]
 pub(super) struct RackReferrals {
     pub(super) rack: String,
-    /// For each partition: when a follower was last looked for, the fetch offset at that time, and the pause before the
-    /// next attempt.
-    considered: HashMap<(TopicName, PartitionIndex), (Instant, Offset, Duration)>,
+    /// The last attempt to refer the client, for each partition.
+    considered: HashMap<(TopicName, PartitionIndex), ReferralAttempt>,
     full_since: Option<Instant>,
+}
+
+/// One search for a follower to refer the client to.
+struct ReferralAttempt {
+    /// When the pause began.
+    at: Instant,
+    /// The client's fetch offset at the time of the search.
+    offset: Offset,
+    /// The pause before the next attempt.
+    pause: Duration,
 }
 
 impl RackReferrals {
@@ -68,12 +77,12 @@ impl RackReferrals {
         let is_full = self.considered.len() >= REFERRALS_MAX;
         let pause = match self.considered.get_mut(&key) {
             // The pause begins when the client returns, which may be after a long timeout.
-            Some((at, offset, _)) if *offset == wanted.offset => {
-                *at = Instant::now();
+            Some(last) if last.offset == wanted.offset => {
+                last.at = Instant::now();
                 return false;
             }
-            Some((at, _, pause)) if at.elapsed() < *pause => return false,
-            Some((at, _, pause)) if at.elapsed() < 2 * *pause => PAUSE_MAX.min(2 * *pause),
+            Some(last) if last.at.elapsed() < last.pause => return false,
+            Some(last) if last.at.elapsed() < 2 * last.pause => PAUSE_MAX.min(2 * last.pause),
             None if is_full => {
                 // Clear the full map after `PAUSE_MAX`. A referred client that comes back at all has done so by then.
                 if self.full_since.get_or_insert_with(Instant::now).elapsed() >= PAUSE_MAX {
@@ -84,8 +93,12 @@ impl RackReferrals {
             }
             _ => PAUSE_MIN,
         };
-        self.considered
-            .insert(key, (Instant::now(), wanted.offset, pause));
+        let attempt = ReferralAttempt {
+            at: Instant::now(),
+            offset: wanted.offset,
+            pause,
+        };
+        self.considered.insert(key, attempt);
         true
     }
 }

@@ -166,7 +166,9 @@ impl PartitionReader {
         let bytes_min = request.bytes_min.clamp(1, bytes_max.max(1));
         let (found, mut read, began) = loop {
             if let Some(keys) = &mut keys {
-                (**keys, *wanted.to_mut()) = self.followed.due(broker);
+                let due = self.followed.due(broker);
+                **keys = due.keys;
+                *wanted.to_mut() = due.wanted;
             }
             let found = self.handles.find(broker, &wanted).await;
             let began = Instant::now();

@@ -104,7 +104,8 @@ impl PeerSpace {
     fn obstacle(
         &self,
         voters: &BTreeSet<ReplicaId>,
-        (priority, bytes): (SpacePriority, u64),
+        priority: SpacePriority,
+        bytes: u64,
         spent: u64,
         needs_all: bool,
     ) -> Option<(BrokerId, u64)> {
@@ -146,7 +147,7 @@ impl Broker {
         // A slow follower's report may not include even the older uncommitted entries, so count at least all of them as
         // spent.
         let spent = (reserved.saturating_sub(peers.reserved_then)).max(group.uncommitted_bytes());
-        peers.obstacle(&voters, (priority, bytes), spent, needs_all)
+        peers.obstacle(&voters, priority, bytes, spent, needs_all)
     }
 
     /// The broker with the least headroom for producers, among this broker and those of `replicas`, and that headroom
@@ -210,7 +211,7 @@ mod tests {
             }
         }
         let voters = (0..3).map(ReplicaId::new).collect();
-        let found = peers.obstacle(&voters, (priority, 100), 50, all);
+        let found = peers.obstacle(&voters, priority, 100, 50, all);
         found.map(|(broker, _)| broker.get())
     }
 

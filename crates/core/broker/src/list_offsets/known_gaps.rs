@@ -9,7 +9,11 @@ const GAPS_MAX: usize = 16;
 
 /// The isolation level and term for which a gap is valid. After an accepted loss, a later term may have a different
 /// log.
-pub(super) type GapScope = (Isolation, Term);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct GapScope {
+    pub(super) isolation: Isolation,
+    pub(super) term: Term,
+}
 
 /// A partition's known gaps, with the most recently extended one last. Gaps of the same scope never touch or overlap.
 #[derive(Debug, Default)]

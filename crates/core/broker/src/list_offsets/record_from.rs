@@ -11,6 +11,7 @@ use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::blocking;
 
+use super::known_gaps::GapScope;
 use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{Broker, FetchError, PartitionError};
@@ -35,7 +36,10 @@ impl LocalPartition {
         isolation: Isolation,
         start: Offset,
     ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
-        let scope = (isolation, self.group.leader().1);
+        let scope = GapScope {
+            isolation,
+            term: self.group.leader().1,
+        };
         let mut from = self.gaps.skip(scope, start);
         match self.pass_hot_gap(isolation, from) {
             (reached, None) if reached < self.group.ends().end_for(isolation) => from = reached,

@@ -42,7 +42,7 @@ fn accepted(topic: &OpenTopic, partition: PartitionIndex, here: ReplicaId) -> u6
 
 /// Reports the new and ended doubts of these topics to the metadata. Returns false if it must be retried.
 pub(super) async fn report(broker: &Broker, topics: &[Arc<OpenTopic>]) -> bool {
-    let (news, lost) = unreported(broker, topics);
+    let UnreportedDoubts { news, lost } = unreported(broker, topics);
     if news.arisen.is_empty() && news.ended.is_empty() {
         return true;
     }
@@ -61,11 +61,14 @@ pub(super) async fn report(broker: &Broker, topics: &[Arc<OpenTopic>]) -> bool {
     }
 }
 
-/// The new and ended doubts that the metadata lacks, and the partitions among them whose loss was accepted.
-fn unreported(
-    broker: &Broker,
-    topics: &[Arc<OpenTopic>],
-) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
+/// The new and ended doubts that the metadata lacks.
+struct UnreportedDoubts {
+    news: NoteDoubts,
+    /// The partitions among `news` whose doubt has ended with an accepted loss.
+    lost: Vec<(TopicName, PartitionIndex)>,
+}
+
+fn unreported(broker: &Broker, topics: &[Arc<OpenTopic>]) -> UnreportedDoubts {
     let here = broker.replica();
     let mut news = NoteDoubts {
         replica: here,
@@ -102,7 +105,7 @@ fn unreported(
             }
         }
     }
-    (news, lost)
+    UnreportedDoubts { news, lost }
 }
 
 /// Whether a local replica is in doubt.

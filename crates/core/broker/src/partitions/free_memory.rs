@@ -59,7 +59,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut cpu = cpu_time();
     while broker.pause(INTERVAL).await {
         let open = broker.partitions.open().into_iter();
-        let awake = open.filter(|(_, local)| local.group.runs_raft()).count();
+        let awake = open.filter(|it| it.partition.group.runs_raft()).count();
         peak = awake.max(peak);
         let have_hibernated = awake <= peak / 4 && peak - awake >= FREED_MIN;
         if have_hibernated {

@@ -23,7 +23,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = broker.partitions.damage_met.notified() => {}
             () = broker.wait_for_shutdown() => return,
         }
-        for (topic, partition) in broker.partitions.open() {
+        for Located { topic, partition } in broker.partitions.open() {
             heal_if_damaged(&broker, &topic, &partition).await;
         }
     }

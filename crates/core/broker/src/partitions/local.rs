@@ -46,7 +46,8 @@ impl LocalPartition {
         topic: TopicName,
         partition: PartitionIndex,
         group: LogGroup,
-        (here, names): (ReplicaId, ReplicaNames),
+        here: ReplicaId,
+        names: ReplicaNames,
         durability: Durability,
     ) -> Self {
         let durable_at_start = group.log().ends().durable_offset;

@@ -34,12 +34,17 @@ const REFUSAL_AGE_MAX: Duration = Duration::from_secs(10);
 const AHEAD_MAX: i32 = 1 << 30;
 
 /// Identifies a sequence: each producer has one per partition.
-type SequenceKey = (TopicName, PartitionIndex, ProducerId);
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct SequenceKey {
+    topic: TopicName,
+    partition: PartitionIndex,
+    producer: ProducerId,
+}
 
 /// The sequence numbers of one batch.
 #[derive(Debug)]
 pub(super) struct BatchSequence {
-    series: SequenceKey,
+    key: SequenceKey,
     epoch: i16,
     first: i32,
     /// The first sequence number of the following batch.
@@ -67,7 +72,11 @@ impl BatchSequence {
         let stamp = header.producer()?;
         let records = header.last_offset_delta().max(0).wrapping_add(1);
         Some(Self {
-            series: (to.topic.clone(), to.partition, stamp.id),
+            key: SequenceKey {
+                topic: to.topic.clone(),
+                partition: to.partition,
+                producer: stamp.id,
+            },
             epoch: stamp.epoch,
             first: stamp.base_sequence,
             next: stamp.base_sequence.wrapping_add(records) & i32::MAX,
@@ -95,7 +104,7 @@ impl RecentRefusals {
             next: batch.next,
             error: for_later_batches(error),
         };
-        self.0.insert(batch.series.clone(), refusal);
+        self.0.insert(batch.key.clone(), refusal);
     }
 
     /// Refuses a batch that follows a refused one. An earlier sequence number means that the client is retrying.
@@ -110,7 +119,7 @@ impl RecentRefusals {
         if self.0.is_empty() || planted::has(Bug::ProposeBehindRefused) {
             return Ok(batch);
         }
-        let Some(last) = self.0.get_mut(&batch.series) else {
+        let Some(last) = self.0.get_mut(&batch.key) else {
             return Ok(batch);
         };
         let ahead = batch.first.wrapping_sub(last.next) & i32::MAX;
@@ -119,7 +128,7 @@ impl RecentRefusals {
             last.next = batch.next;
             return Err(last.error.clone());
         }
-        self.0.remove(&batch.series);
+        self.0.remove(&batch.key);
         Ok(batch)
     }
 }
@@ -144,11 +153,11 @@ mod tests {
 
     fn numbered(epoch: i16, first: i32) -> BatchSequence {
         BatchSequence {
-            series: (
-                TopicName::new("t").unwrap(),
-                PartitionIndex::new(0),
-                ProducerId::new(1),
-            ),
+            key: SequenceKey {
+                topic: TopicName::new("t").unwrap(),
+                partition: PartitionIndex::new(0),
+                producer: ProducerId::new(1),
+            },
             epoch,
             first,
             next: first.wrapping_add(1) & i32::MAX,

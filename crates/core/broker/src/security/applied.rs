@@ -213,11 +213,12 @@ mod tests {
             (AccessChange::SetClosed(true), false),
             (AccessChange::DeleteToken(TokenId(1)), true),
         ] {
-            let before = stamps();
+            let (old_stamp, old_rights_stamp) = stamps();
             let command = Command::ChangeAccess(change).encode().unwrap();
             machine.apply(&command).unwrap();
-            assert_ne!(stamps().0, before.0);
-            assert_eq!(stamps().1 == before.1, keeps);
+            let (stamp, rights_stamp) = stamps();
+            assert_ne!(stamp, old_stamp);
+            assert_eq!(rights_stamp == old_rights_stamp, keeps);
         }
     }
 }

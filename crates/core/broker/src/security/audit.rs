@@ -52,10 +52,19 @@ struct AuditBudget {
     skipped: u64,
 }
 
+/// The counts that one line of the audit log reports.
+#[derive(Debug, PartialEq, Eq)]
+struct AuditLineCounts {
+    /// How many occurrences the line stands for.
+    count: u64,
+    /// How many lines the overall limit has suppressed before this line.
+    skipped: u64,
+}
+
 impl AuditLog {
     /// Logs a refusal or a failed login, if the limits allow it.
     pub(super) fn finding(&self, finding: &FindingCounter, api: &str, now: Timestamp) {
-        let Some((count, skipped)) = self.admit(&finding.audited, now) else {
+        let Some(AuditLineCounts { count, skipped }) = self.admit(&finding.audited, now) else {
             return;
         };
         let key = &finding.key;
@@ -77,7 +86,7 @@ impl AuditLog {
         error: &LoginError,
         now: Timestamp,
     ) {
-        let Some((count, skipped)) = self.admit(&self.unverified, now) else {
+        let Some(AuditLineCounts { count, skipped }) = self.admit(&self.unverified, now) else {
             return;
         };
         let principal = Principal::Anonymous;
@@ -87,9 +96,8 @@ impl AuditLog {
         tracing::info!(target: "audit", %principal, %host, api, detail = %error, count, skipped, "login failed");
     }
 
-    /// Counts an occurrence. If a line is due, returns how many occurrences it stands for and how many lines were
-    /// skipped before it.
-    fn admit(&self, repeats: &AuditRepeats, now: Timestamp) -> Option<(u64, u64)> {
+    /// Counts an occurrence. Returns `None` unless a line is due.
+    fn admit(&self, repeats: &AuditRepeats, now: Timestamp) -> Option<AuditLineCounts> {
         let now_ms = now.as_millis();
         repeats.unlogged.fetch_add(1, Relaxed);
         if now_ms.abs_diff(repeats.logged_ms.load(Relaxed)) < REPEAT_AFTER_MS {
@@ -107,7 +115,10 @@ impl AuditLog {
         budget.lines += 1;
         repeats.logged_ms.store(now_ms, Relaxed);
         let count = repeats.unlogged.swap(0, Relaxed);
-        (count > 0).then(|| (count, std::mem::take(&mut budget.skipped)))
+        (count > 0).then(|| AuditLineCounts {
+            count,
+            skipped: std::mem::take(&mut budget.skipped),
+        })
     }
 }
 
@@ -122,14 +133,18 @@ pub(super) fn log_change(principal: &Principal, host: Option<IpAddr>, api: &str,
 mod tests {
     use super::*;
 
+    fn line(count: u64, skipped: u64) -> AuditLineCounts {
+        AuditLineCounts { count, skipped }
+    }
+
     #[test]
     fn a_finding_is_logged_at_once_and_then_once_a_minute_with_a_count() {
         let log = AuditLog::default();
         let repeats = AuditRepeats::default();
         let at = |millis| log.admit(&repeats, Timestamp::from_millis(millis));
-        assert_eq!(at(5), Some((1, 0)));
+        assert_eq!(at(5), Some(line(1, 0)));
         assert_eq!([at(6), at(60_004)], [None, None]);
-        assert_eq!(at(60_005), Some((3, 0)));
+        assert_eq!(at(60_005), Some(line(3, 0)));
     }
 
     #[test]
@@ -137,6 +152,6 @@ mod tests {
         let log = AuditLog::default();
         let at = |millis| log.admit(&AuditRepeats::default(), Timestamp::from_millis(millis));
         assert_eq!((0..100).filter_map(at).count(), 20);
-        assert_eq!(at(1000), Some((1, 80)));
+        assert_eq!(at(1000), Some(line(1, 80)));
     }
 }

@@ -61,12 +61,12 @@ impl AccessDenied {
     /// Explains why the rules do not allow `question`.
     pub(super) fn by_rules(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Self {
         let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
-        let operation = question.right().0;
+        let operation = question.operation();
         let resource = resource_of(question);
         let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
         // Suggest no rule to an anonymous client that needs a user instead. Such a rule would admit every client, or
         // give all of them rights on the cluster.
-        let is_on_cluster = question.right().1.kind == ResourceType::Cluster;
+        let is_on_cluster = question.resource().kind == ResourceType::Cluster;
         let needs_user = is_unauthenticated || (is_on_cluster && rights.user.is_none());
         let remedy = remedy(rights, question).filter(|_| !needs_user);
         let remedy = remedy.unwrap_or_default();
@@ -109,7 +109,7 @@ impl AccessDenied {
     ) -> Self {
         let facts = Arc::new(DenialFacts {
             principal: principal.clone(),
-            operation: question.right().0,
+            operation: question.operation(),
             resource: resource_of(question),
             remedy: String::new(),
             message: error.to_string(),
@@ -124,7 +124,7 @@ impl AccessDenied {
         let resource = resource_of(question);
         let facts = Arc::new(DenialFacts {
             principal: principal.clone(),
-            operation: question.right().0,
+            operation: question.operation(),
             message: format!(
                 "{resource} may hold the errors of a transform, and this broker's catalog of transforms is not current; \
                  try again in a moment"
@@ -189,7 +189,7 @@ fn flags(amqp: &AmqpResource<'_>) -> Option<String> {
 
 fn resource_of(question: AccessQuestion<'_>) -> String {
     let name = printable(question.name, NAME_BYTES_MAX);
-    match (question.kind, question.right().1.kind) {
+    match (question.kind, question.resource().kind) {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
         (AccessQuestionKind::AnySource, _) => {
             format!("every topic, any of which may be the source of `{name}`")
@@ -197,7 +197,7 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
         (AccessQuestionKind::Vhost(_), _) => format!("in vhost `{name}`"),
         (AccessQuestionKind::Metrics, _) => "the metrics".to_owned(),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
-        (_, kind) => match AmqpResource::of(question.right().1) {
+        (_, kind) => match AmqpResource::of(question.resource()) {
             Some(resource) => description(&resource),
             None => format!("{kind} `{name}`"),
         },
@@ -206,7 +206,8 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
 
 fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<String> {
     let ClientRights { state, user, host } = rights;
-    let (operation, resource) = question.right();
+    let operation = question.operation();
+    let resource = question.resource();
     if let AccessQuestionKind::Vhost(_) | AccessQuestionKind::AnySource = question.kind {
         // No command can be suggested: only the operator knows the permission's patterns, or the error topic's source.
         return None;

@@ -31,8 +31,13 @@ pub struct HeaderLogins {
 struct KnownHeaders {
     /// The caller without a header.
     connection: Option<Caller>,
-    good: Option<(Box<[u8]>, Caller)>,
+    good: Option<GoodHeader>,
     bad: Option<BadHeader>,
+}
+
+struct GoodHeader {
+    header: Box<[u8]>,
+    caller: Caller,
 }
 
 struct BadHeader {
@@ -115,9 +120,9 @@ impl HeaderLogins {
         with_bad: bool,
     ) -> Option<Result<Caller, LoginError>> {
         let known = self.known.lock();
-        if let Some((good, caller)) = &known.good
-            && token::is_same(good, header)
-            && let Some(outcome) = unless_ended(caller, api)
+        if let Some(good) = &known.good
+            && token::is_same(&good.header, header)
+            && let Some(outcome) = unless_ended(&good.caller, api)
         {
             return Some(outcome);
         }
@@ -156,7 +161,10 @@ impl HeaderLogins {
         let stamp = security.applied.stamp();
         let failure = match self.verify(broker, header).await {
             Ok(caller) => {
-                self.known.lock().good = Some((header.into(), caller.clone()));
+                self.known.lock().good = Some(GoodHeader {
+                    header: header.into(),
+                    caller: caller.clone(),
+                });
                 return caller.for_request(api);
             }
             Err(failure) => failure,

@@ -110,11 +110,18 @@ impl UserLogin {
 impl BrokerSecurity {
     /// `None` unless the client's certificate names an existing user and has not expired.
     pub(super) fn certificate_login(&self, origin: &ClientOrigin) -> Option<UserLogin> {
-        let (name, serial, expires) = origin.certified_user()?;
+        let Some(ClientCertificate::User {
+            name,
+            serial,
+            expires,
+        }) = &origin.certificate
+        else {
+            return None;
+        };
         let mut login = self.issued_login(name, LoginSecret::Certificate)?;
-        login.expires = Some(expires);
+        login.expires = Some(*expires);
         let is_same_user = serial.is_none_or(|serial| serial == login.serial);
-        (is_same_user && self.clock.now() < expires).then_some(login)
+        (is_same_user && self.clock.now() < *expires).then_some(login)
     }
 
     fn issued_login(&self, name: &UserName, secret: LoginSecret) -> Option<UserLogin> {
@@ -211,7 +218,8 @@ impl Broker {
     /// Like [`Broker::caller`], but catches up with the metadata leader first if the certificate's user is unknown.
     #[boxed]
     pub async fn caller_after_refresh(self: &Arc<Self>, origin: &ClientOrigin) -> Caller {
-        if origin.certified_user().is_some() && self.security.certificate_login(origin).is_none() {
+        let names_user = matches!(origin.certificate, Some(ClientCertificate::User { .. }));
+        if names_user && self.security.certificate_login(origin).is_none() {
             self.refresh_for_login().await;
         }
         self.caller(origin)
@@ -243,7 +251,7 @@ impl Broker {
         name: &str,
         mechanisms: [ScramMechanism; N],
     ) -> ([ScramCredential; N], Result<UserLogin, LoginFailure>) {
-        let stored = |one| found?.0.credential(one).cloned();
+        let stored = |one| found.and_then(|(record, _)| record.credential(one).cloned());
         let seed = self.decoy_seed();
         let credentials =
             mechanisms.map(|one| stored(one).unwrap_or(scram::decoy(one, name, &seed)));

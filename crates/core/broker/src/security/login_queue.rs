@@ -24,9 +24,14 @@ pub(super) struct LoginQueue {
 #[derive(Default)]
 struct QueuedLogins {
     total: usize,
-    /// For each host: how many of its logins are queued, and a semaphore that lets only a few of them wait ahead of
-    /// another host's logins.
-    by_network: HashMap<IpAddr, (usize, Arc<Semaphore>)>,
+    by_network: HashMap<IpAddr, HostLogins>,
+}
+
+/// The queued logins of one host.
+struct HostLogins {
+    count: usize,
+    /// Lets only a few of the logins wait ahead of another host's logins.
+    turns: Arc<Semaphore>,
 }
 
 /// A login's slot in the queue, freed on drop.
@@ -79,17 +84,20 @@ impl LoginQueue {
         if queued.total >= QUEUED_MAX {
             return None;
         }
-        let first = || (0, Arc::new(Semaphore::new(RUNNING_MAX)));
-        let (count, turns) = queued.by_network.entry(network).or_insert_with(first);
-        if *count >= QUEUED_PER_HOST_MAX {
+        let first = || HostLogins {
+            count: 0,
+            turns: Arc::new(Semaphore::new(RUNNING_MAX)),
+        };
+        let of_host = queued.by_network.entry(network).or_insert_with(first);
+        if of_host.count >= QUEUED_PER_HOST_MAX {
             return None;
         }
-        *count += 1;
+        of_host.count += 1;
         queued.total += 1;
         Some(LoginSlot {
             queue: self,
             network,
-            turns: turns.clone(),
+            turns: of_host.turns.clone(),
         })
     }
 }
@@ -98,9 +106,9 @@ impl Drop for LoginSlot<'_> {
     fn drop(&mut self) {
         let mut queued = self.queue.queued.lock();
         queued.total -= 1;
-        if let Some((count, _)) = queued.by_network.get_mut(&self.network) {
-            *count -= 1;
-            if *count == 0 {
+        if let Some(of_host) = queued.by_network.get_mut(&self.network) {
+            of_host.count -= 1;
+            if of_host.count == 0 {
                 queued.by_network.remove(&self.network);
             }
         }

@@ -2,8 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use model::Timestamp;
-use model::access::{ClientCertificate, UserName};
+use model::access::ClientCertificate;
 
 /// What a listener knows about a connection before any login.
 #[derive(Clone, Debug)]
@@ -16,20 +15,6 @@ pub struct ClientOrigin {
     pub is_encrypted: bool,
     /// What the client's verified certificate names.
     pub certificate: Option<ClientCertificate>,
-}
-
-impl ClientOrigin {
-    /// The user that the certificate names, its serial number if the certificate has one, and the expiry.
-    pub(super) fn certified_user(&self) -> Option<(&UserName, Option<u64>, Timestamp)> {
-        match self.certificate.as_ref()? {
-            ClientCertificate::User {
-                name,
-                serial,
-                expires,
-            } => Some((name, *serial, *expires)),
-            ClientCertificate::Broker(_) => None,
-        }
-    }
 }
 
 /// The address under which a host's share of a limit is counted. An IPv6 host may own a whole /64.

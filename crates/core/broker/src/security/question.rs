@@ -59,23 +59,39 @@ impl<'a> AccessQuestion<'a> {
         }
     }
 
-    /// The operation and resource that a refusal names.
-    pub(super) fn right(self) -> (Operation, Resource<'a>) {
+    /// The operation that a refusal names.
+    pub(super) fn operation(self) -> Operation {
+        match self.kind {
+            AccessQuestionKind::Operation(operation, _)
+            | AccessQuestionKind::OnAny(operation, _)
+            | AccessQuestionKind::Vhost(operation) => operation,
+            AccessQuestionKind::Admission
+            | AccessQuestionKind::Users
+            | AccessQuestionKind::Pattern
+            | AccessQuestionKind::Metrics => Operation::Describe,
+            AccessQuestionKind::BindQueue => Operation::Write,
+            AccessQuestionKind::AnySource => Operation::Read,
+            AccessQuestionKind::CreateTopic => Operation::Create,
+            AccessQuestionKind::IdempotentWrite => Operation::IdempotentWrite,
+        }
+    }
+
+    /// The resource that a refusal names.
+    pub(super) fn resource(self) -> Resource<'a> {
         let name = self.name;
         match self.kind {
-            AccessQuestionKind::Admission | AccessQuestionKind::Users => {
-                (Operation::Describe, Resource::CLUSTER)
+            AccessQuestionKind::Operation(_, kind) | AccessQuestionKind::OnAny(_, kind) => {
+                Resource { kind, name }
             }
-            AccessQuestionKind::Operation(operation, kind)
-            | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
-            AccessQuestionKind::BindQueue => (Operation::Write, Resource::topic(name)),
-            AccessQuestionKind::Vhost(operation) => (operation, Resource::topic(name)),
-            AccessQuestionKind::AnySource => (Operation::Read, Resource::topic(name)),
-            AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
-            AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
-            AccessQuestionKind::Pattern | AccessQuestionKind::Metrics => {
-                (Operation::Describe, Resource::topic(name))
-            }
+            AccessQuestionKind::Admission
+            | AccessQuestionKind::Users
+            | AccessQuestionKind::IdempotentWrite => Resource::CLUSTER,
+            AccessQuestionKind::BindQueue
+            | AccessQuestionKind::Vhost(_)
+            | AccessQuestionKind::AnySource
+            | AccessQuestionKind::CreateTopic
+            | AccessQuestionKind::Pattern
+            | AccessQuestionKind::Metrics => Resource::topic(name),
         }
     }
 }
@@ -95,7 +111,8 @@ impl<'a> ClientRights<'a> {
         let allows = |operation: Operation, resource: Resource<'_>| {
             state.decide(user, host, operation, resource).is_allowed()
         };
-        let (operation, resource) = question.right();
+        let operation = question.operation();
+        let resource = question.resource();
         match question.kind {
             AccessQuestionKind::Admission => user.is_some() || state.grants_anonymous(),
             AccessQuestionKind::Operation(..) => allows(operation, resource),

@@ -66,9 +66,11 @@ impl QuotaBuckets {
     /// The bucket of a client to which this quota applies. A changed rate starts with a full bucket.
     pub(super) fn of(
         &self,
-        (user, client_id): (&str, &str),
+        user: &str,
+        client_id: &str,
         key: QuotaKey,
-        (entity, rate): (&QuotaEntity, QuotaRate),
+        entity: &QuotaEntity,
+        rate: QuotaRate,
         now: Instant,
     ) -> Arc<QuotaBucket> {
         let user = entity.user.as_ref().map(|_| user);
@@ -160,8 +162,8 @@ mod tests {
             user: None,
             client_id: Some(QuotaName::Default),
         };
-        let quota = (&each_client, QuotaRate::new(1.0).unwrap());
-        let of = |id: &str| buckets.of(("app", id), QuotaKey::FetchBytes, quota, now);
+        let rate = QuotaRate::new(1.0).unwrap();
+        let of = |id: &str| buckets.of("app", id, QuotaKey::FetchBytes, &each_client, rate, now);
         of("greedy").charge(11, now);
         for number in 0..4 * UNUSED_BUCKETS_MAX {
             of(&number.to_string()).charge(1, now);

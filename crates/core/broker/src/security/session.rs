@@ -279,7 +279,10 @@ impl ClientSession {
 
     pub(super) fn rate(&self, client_id: &str, key: QuotaKey) -> Option<QuotaRate> {
         let applied = &self.security.applied;
-        applied.read(|view| Some(view.state.quota(self.quota_user(), client_id, key)?.1))
+        applied.read(|view| {
+            let (_, rate) = view.state.quota(self.quota_user(), client_id, key)?;
+            Some(rate)
+        })
     }
 
     fn quota_user(&self) -> &str {
@@ -404,8 +407,8 @@ impl ClientSession {
         let user = self.quota_user();
         let buckets = &self.security.buckets;
         self.security.applied.read(|view| {
-            let quota = view.state.quota(user, client_id, key)?;
-            Some(buckets.of((user, client_id), key, quota, Instant::now()))
+            let (entity, rate) = view.state.quota(user, client_id, key)?;
+            Some(buckets.of(user, client_id, key, entity, rate, Instant::now()))
         })
     }
 }

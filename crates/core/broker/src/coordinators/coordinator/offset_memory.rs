@@ -25,7 +25,7 @@ pub(super) async fn publish(broker: &Broker, group: &StateGroup<CoordinatorMachi
     loop {
         for coordinator in broker.coordinators.iter() {
             if let Some(state) = coordinator.group() {
-                let bytes = state.read(|machine| machine.0.offset_bytes());
+                let bytes = state.read(|machine| machine.groups.offset_bytes());
                 gauge!("strandline_committed_offsets_bytes", "coordinator" => coordinator.name())
                     .set(bytes as f64);
             }

@@ -34,7 +34,7 @@ impl Reconciler {
                 continue;
             };
             let kept = stream::iter(gone)
-                .map(|group| delete(broker, group))
+                .map(|(topic, partition)| delete(broker, topic, partition))
                 .buffer_unordered(at_a_time)
                 .filter_map(|kept| async move { kept });
             let kept: Vec<_> = kept.collect().await;
@@ -73,7 +73,8 @@ async fn confirm(
 /// Deletes a group's files. Returns the group if that failed and must be retried.
 async fn delete(
     broker: &Broker,
-    (topic, partition): (TopicId, PartitionIndex),
+    topic: TopicId,
+    partition: PartitionIndex,
 ) -> Option<(TopicId, PartitionIndex)> {
     match broker.replication.remove_log_group(topic, partition).await {
         Ok(()) => {

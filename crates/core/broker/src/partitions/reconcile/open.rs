@@ -132,7 +132,8 @@ async fn open_as(broker: &Broker, wanted: &ToOpen, start: GroupStart) -> bool {
                 name,
                 wanted.partition,
                 group,
-                (here, broker.partitions.names.clone()),
+                here,
+                broker.partitions.names.clone(),
                 config.durability,
             ));
             // A replica that arrives at a ready broker is new or moving: it counts as in sync until a leader reports

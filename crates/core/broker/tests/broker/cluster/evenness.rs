@@ -5,15 +5,24 @@ use std::collections::BTreeMap;
 use broker_fixture::{Stage, eventually, name};
 use futures_util::future::join_all;
 
+#[derive(Debug, Default)]
+struct PlacedCounts {
+    preferred: u32,
+    replicas: u32,
+}
+
 /// How many of these topics' first partitions prefer each broker, and how many have a replica there.
-fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, (u32, u32)> {
-    let mut loads: BTreeMap<u32, (u32, u32)> =
-        stage.running().into_iter().map(|id| (id, (0, 0))).collect();
+fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, PlacedCounts> {
+    let mut loads: BTreeMap<u32, PlacedCounts> = stage
+        .running()
+        .into_iter()
+        .map(|id| (id, PlacedCounts::default()))
+        .collect();
     for topic in topics {
         for (index, broker) in stage.replicas(0, topic, 0).into_iter().enumerate() {
-            let (preferred, replicas) = loads.entry(broker).or_default();
-            *preferred += u32::from(index == 0);
-            *replicas += 1;
+            let load = loads.entry(broker).or_default();
+            load.preferred += u32::from(index == 0);
+            load.replicas += 1;
         }
     }
     loads
@@ -41,7 +50,7 @@ async fn topics_that_are_created_at_the_same_time_are_spread_and_leaders_even_ou
     }
     let placed = loads(&stage, &topics);
     assert!(
-        difference(placed.values().map(|load| load.1)) <= 6,
+        difference(placed.values().map(|load| load.replicas)) <= 6,
         "{placed:?}"
     );
 
@@ -51,7 +60,7 @@ async fn topics_that_are_created_at_the_same_time_are_spread_and_leaders_even_ou
         stage.broker(1).delete_topic(&name(topic)).await.unwrap();
     }
     eventually("all are preferred equally often", async || {
-        difference(loads(&stage, &left).values().map(|load| load.0)) <= 1
+        difference(loads(&stage, &left).values().map(|load| load.preferred)) <= 1
     })
     .await;
     eventually("all lead equally often", async || {
