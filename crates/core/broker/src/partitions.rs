@@ -1,12 +1,12 @@
 //! The table of topics and their local partitions. Only the [`reconcile`] loop updates it from the metadata.
 
 pub(crate) mod begin_again;
+mod brokers_by_replica;
 mod doubts;
 pub(crate) mod free_memory;
 pub(crate) mod heal;
 mod local;
 mod lookup;
-mod names;
 mod plan;
 mod reconcile;
 mod slot;
@@ -20,9 +20,9 @@ use model::{PartitionIndex, TopicName};
 use parking_lot::RwLock;
 use tokio::sync::{Notify, watch};
 
+pub(crate) use brokers_by_replica::ReplicaNames;
 pub use local::LocalPartition;
 pub use lookup::Located;
-pub(crate) use names::ReplicaNames;
 pub(crate) use reconcile::{Reconciler, stored_groups};
 pub(crate) use slot::{LocalReplicaState, PartitionSlot};
 

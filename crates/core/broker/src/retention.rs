@@ -1,7 +1,7 @@
 //! Deletes old segments by time and size, in the background and on demand.
 
 mod decide;
-mod rounds;
+mod periodic;
 
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             tracing::warn!(%error, "retention is not applied");
         }
     };
-    let rounds = rounds::run(interval, open, retain);
-    broker.until_shutdown(rounds).await;
+    let retaining = periodic::run(interval, open, retain);
+    broker.until_shutdown(retaining).await;
 }
 
 impl Broker {
