@@ -154,7 +154,8 @@ pub(crate) fn decode(mut payload: &[u8]) -> Option<ProduceOutcome> {
         }));
     }
     let producer = ProducerId::new(number);
-    let (expected, found) = (payload.try_get_i32().ok()?, payload.try_get_i32().ok()?);
+    let expected = payload.try_get_i32().ok()?;
+    let found = payload.try_get_i32().ok()?;
     Some(ProduceOutcome::Refused(match kind {
         2 if expected == REUSED => ProduceRefusal::SequenceReused { producer, found },
         2 => ProduceRefusal::OutOfOrderSequence {
@@ -186,7 +187,8 @@ mod tests {
     #[test]
     fn every_verdict_reads_back_and_no_cut_of_it_panics() {
         let producer = ProducerId::new(9);
-        let (expected, found) = (5, 6);
+        let expected = 5;
+        let found = 6;
         let refusals = [
             ProduceRefusal::TransactionEnded { producer },
             ProduceRefusal::TransactionOpen { producer },

@@ -93,10 +93,8 @@ mod tests {
 
     #[test]
     fn dropped_watches_neither_fire_nor_pile_up() {
-        let (watches, changed) = (
-            ChangeWatches::default(),
-            Arc::<ChangedPartitions>::default(),
-        );
+        let watches = ChangeWatches::default();
+        let changed = Arc::<ChangedPartitions>::default();
         let watch = |key| {
             Arc::new(ChangeWatch {
                 changed: changed.clone(),

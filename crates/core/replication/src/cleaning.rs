@@ -68,7 +68,8 @@ impl CleaningState {
         order.horizon = order.horizon.max(new.horizon.min(order.barrier));
         let barrier = new.barrier.min(order.target);
         if barrier > order.barrier {
-            (order.barrier, order.barrier_time) = (barrier, new.barrier_time);
+            order.barrier = barrier;
+            order.barrier_time = new.barrier_time;
         }
         if new.target >= high_watermark {
             self.boundary = high_watermark;

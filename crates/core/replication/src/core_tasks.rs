@@ -27,8 +27,12 @@ use crate::process;
 /// The core's sockets and timers get their turn after this many polls.
 const POLLS_AT_ONCE: usize = 128;
 
-/// The queue whose tasks this thread is polling, and the tasks that they have woken, which run next.
-type RunningQueue = (Arc<RunQueue>, VecDeque<Arc<CoreTask>>);
+/// The queue whose tasks this thread is polling.
+struct RunningQueue {
+    queue: Arc<RunQueue>,
+    /// The tasks that the polled tasks have woken, which run next.
+    next: VecDeque<Arc<CoreTask>>,
+}
 
 thread_local! {
     static RUNNING: RefCell<Option<RunningQueue>> = const { RefCell::new(None) };
@@ -67,7 +71,7 @@ pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
     future: F,
 ) -> oneshot::Receiver<F::Output> {
     let (future, output) = erase(future);
-    match RUNNING.with_borrow(|running| Some(running.as_ref()?.0.clone())) {
+    match RUNNING.with_borrow(|running| Some(running.as_ref()?.queue.clone())) {
         Some(queue) => queue.add(future),
         None => drop(process::spawn(future)),
     }
@@ -150,7 +154,7 @@ impl Wake for CoreTask {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let runs_next = RUNNING.try_with(|running| match &mut *running.borrow_mut() {
-            Some((queue, next)) if Arc::ptr_eq(queue, &self.queue) => {
+            Some(RunningQueue { queue, next }) if Arc::ptr_eq(queue, &self.queue) => {
                 if !self.is_woken.swap(true, Ordering::AcqRel) {
                     next.push_back(self.clone());
                 }
@@ -180,9 +184,12 @@ impl TaskRunner {
     fn poll_some(&self, context: &Context<'_>) -> Poll<bool> {
         let queue = &self.0;
         queue.0.lock().sleeping = None;
-        RUNNING.set(Some((queue.clone(), VecDeque::new())));
+        RUNNING.set(Some(RunningQueue {
+            queue: queue.clone(),
+            next: VecDeque::new(),
+        }));
         for _ in (0..POLLS_AT_ONCE).take_while(|_| coop::has_budget_remaining()) {
-            let next = RUNNING.with_borrow_mut(|running| running.as_mut()?.1.pop_front());
+            let next = RUNNING.with_borrow_mut(|running| running.as_mut()?.next.pop_front());
             let Some(task) = next.or_else(|| queue.0.lock().woken.pop_front()) else {
                 break;
             };
@@ -192,7 +199,7 @@ impl TaskRunner {
         // The remaining locally woken tasks go to the back of the queue, or a busy group would starve the others.
         state
             .woken
-            .extend(RUNNING.take().into_iter().flat_map(|(_, next)| next));
+            .extend(RUNNING.take().into_iter().flat_map(|running| running.next));
         if state.is_abandoned && state.unfinished.is_empty() {
             return Poll::Ready(false);
         }

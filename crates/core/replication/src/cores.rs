@@ -19,7 +19,8 @@ impl Cores {
     /// Starts `count` threads.
     pub fn start(count: NonZeroUsize) -> io::Result<Self> {
         let (stop, _) = watch::channel(false);
-        let (mut handles, mut threads) = (Vec::new(), Vec::new());
+        let mut handles = Vec::new();
+        let mut threads = Vec::new();
         for number in 0..count.get() {
             let runtime = Builder::new_current_thread().enable_all().build()?;
             handles.push(runtime.handle().clone());

@@ -195,7 +195,7 @@ impl RaftGroup {
     /// propose in.
     pub(crate) async fn admit(&self, bytes: u64) -> Result<(u64, ByteShare), ProposeError> {
         let mut term = self.serving_term();
-        if term.is_err() && self.leader().0 == Some(self.replica) {
+        if term.is_err() && self.known_leader() == Some(self.replica) {
             // The leader has not yet applied the entries of earlier terms.
             let _ = timeout(TAKE_OVER_WAIT_MAX, self.serving()).await;
             term = self.serving_term();
@@ -238,7 +238,8 @@ impl RaftGroup {
                 Ok(None) => {}
                 Err(error) => {
                     tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
-                    return offered.1.answer(WriteOutcome::NotLeader(None));
+                    let (_, proposer) = offered;
+                    return proposer.answer(WriteOutcome::NotLeader(None));
                 }
             }
         };
@@ -275,6 +276,11 @@ impl RaftGroup {
 
     pub(crate) fn members(&self) -> Members {
         self.leadership.borrow().members.clone()
+    }
+
+    /// The last known leader.
+    pub(crate) fn known_leader(&self) -> Option<ReplicaId> {
+        self.leadership.borrow().leader
     }
 
     /// The last known leader and term.

@@ -15,14 +15,21 @@ pub(crate) struct HomeCores {
     family: Arc<()>,
 }
 
-type HomeCore = (Arc<CoreTasks>, Arc<SoleCore>);
+#[derive(Clone)]
+pub(crate) struct HomeCore {
+    pub(crate) tasks: Arc<CoreTasks>,
+    pub(crate) sole_core: Arc<SoleCore>,
+}
 
 impl HomeCores {
     pub(crate) fn of(&self, home: &Handle) -> HomeCore {
         let start = || {
             let tasks = CoreTasks::start(home);
-            let sole = SoleCore::start(&tasks, self.family.clone());
-            (Arc::new(tasks), sole)
+            let sole_core = SoleCore::start(&tasks, self.family.clone());
+            HomeCore {
+                tasks: Arc::new(tasks),
+                sole_core,
+            }
         };
         self.started
             .lock()

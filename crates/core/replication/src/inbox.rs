@@ -186,7 +186,8 @@ impl Worker {
             }
             RequestKind::WatchCommits => {
                 let reads = &group.shared.links.follower_reads;
-                reads.add_watcher(from, group.leader().1.get());
+                let (_, term) = group.leader();
+                reads.add_watcher(from, term.get());
                 reply.answer(PeerReply::default());
             }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
@@ -204,9 +205,9 @@ impl Worker {
                 reply.refuse("earlier entries are still being written");
             }
             RequestKind::Snapshot => match self.parts.take(from, &request) {
-                Ok(Some(snapshot)) => {
+                Ok(Some((head, bytes))) => {
                     process::spawn(async move {
-                        reply.settle(others::snapshot(&group, from, snapshot).await);
+                        reply.settle(others::snapshot(&group, from, head, bytes).await);
                     });
                 }
                 Ok(None) => reply.answer(PeerReply::of_head(Bytes::new())),

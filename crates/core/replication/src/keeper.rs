@@ -292,7 +292,8 @@ impl Keeper {
             InstanceState::Hibernates(dormant) => Handover::of_dormant(&dormant),
         };
         if let Some(handover) = handover {
-            let (log, heir) = (self.shared.log.path().display(), handover.heir());
+            let log = self.shared.log.path().display();
+            let heir = handover.heir();
             tracing::warn!(%log, %heir, "disk failed, transferring leadership");
             self.instances.hand_over(handover).await;
         }
@@ -389,7 +390,8 @@ impl Keeper {
         let waiting = std::mem::take(&mut *self.shared.checkpoints.lock());
         let mut refused = Vec::new();
         for (base, state) in waiting {
-            let (shared, frozen) = (self.shared.clone(), state.clone());
+            let shared = self.shared.clone();
+            let frozen = state.clone();
             let stored = move || {
                 shared.log.set_state_bytes(frozen.len());
                 shared.skips_checkpoint(base, frozen.len())

@@ -357,7 +357,8 @@ impl LogGroup {
             .offset_for_timestamp(wanted, ends.high_watermark)?;
         // Search the settled files after the segments, because records move from segments to settled files and could
         // otherwise be missed.
-        let (dirty_from, settled) = (self.dirty_from(), self.log().settled());
+        let dirty_from = self.dirty_from();
+        let settled = self.log().settled();
         let settled = settled.map(|it| it.seek_timestamp(wanted, ends.log_start));
         let mut from = match (settled.transpose()?.flatten(), found) {
             (Some(from), _) => from,

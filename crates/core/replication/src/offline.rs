@@ -116,7 +116,8 @@ impl StoredGroupState {
         log_start: Offset,
         sole: ReplicaId,
     ) -> Self {
-        let (mut empty, mut machine) = (Machine::partition(), BytesMut::new());
+        let mut empty = Machine::partition();
+        let mut machine = BytesMut::new();
         empty.purged_below(log_start);
         empty.encode(&mut machine);
         Self {

@@ -119,19 +119,19 @@ pub fn random_u64() -> u64 {
     if let Some(process) = simulated::current() {
         return process.chance();
     }
-    STATE.with(|state| {
-        let (next, number) = split_mix(state.get());
-        state.set(next);
-        number
-    })
+    let mut state = STATE.get();
+    let number = split_mix(&mut state);
+    STATE.set(state);
+    number
 }
 
-/// One step of SplitMix64. Returns the next state and the random number.
-fn split_mix(state: u64) -> (u64, u64) {
+/// One step of SplitMix64: advances `state`, and returns a random number.
+fn split_mix(state: &mut u64) -> u64 {
     let next = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    *state = next;
     let z = (next ^ (next >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    (next, z ^ (z >> 31))
+    z ^ (z >> 31)
 }
 
 #[cfg(test)]

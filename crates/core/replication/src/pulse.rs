@@ -65,7 +65,8 @@ impl Pulses {
     pub(crate) fn contact(self: &Arc<Self>, replica: ReplicaId) -> Arc<Contact> {
         let contact = self.entry(replica);
         if contact.begins_to_send() {
-            let (pulses, peers) = (Arc::downgrade(self), self.peers.clone());
+            let pulses = Arc::downgrade(self);
+            let peers = self.peers.clone();
             let sent = contact.clone();
             let send = async move {
                 let is_removed = || pulses.upgrade().is_none_or(|all| all.remove_unused(&sent));

@@ -169,7 +169,8 @@ impl Replication {
         topic: TopicId,
         partition: PartitionIndex,
     ) -> Result<(), RemoveGroupError> {
-        let (path, key) = (log_path(topic, partition), log_key(topic, partition));
+        let path = log_path(topic, partition);
+        let key = log_key(topic, partition);
         let open = self.groups.lock().open.insert(path.clone(), None);
         match open {
             Some(None) => return Err(RemoveGroupError::Busy { path }),
@@ -320,7 +321,8 @@ impl Replication {
     fn readmit_group(&self, what: RecoveringReplica, task: Arc<DoubtTask>) {
         let path = what.path.clone();
         let free = self.frees(path.clone());
-        let (readmitted, key) = (self.groups.clone(), path.clone());
+        let readmitted = self.groups.clone();
+        let key = path.clone();
         let mut groups = self.groups.lock();
         if groups.closed || groups.open.contains_key(&path) {
             return;
@@ -337,7 +339,8 @@ impl Replication {
 
     /// Returns the callback that frees a recovery task's slot and notifies the watchers.
     fn frees(&self, path: PathBuf) -> impl FnOnce() + Send + 'static {
-        let (groups, freed) = (self.groups.clone(), self.freed.clone());
+        let groups = self.groups.clone();
+        let freed = self.freed.clone();
         move || {
             let mut groups = groups.lock();
             // A caller that took the task out of the slot stops it and owns the slot.

@@ -142,7 +142,8 @@ impl Replication {
 }
 
 fn call_locally(inboxes: &Inboxes, to: ReplicaId, request: PeerRequest, after: Duration) -> Called {
-    let (group, deadline) = (request.group, Instant::now() + after);
+    let group = request.group;
+    let deadline = Instant::now() + after;
     let (answer, answered) = oneshot::channel();
     // The caller may have stopped waiting.
     let slot = || ReplySlot::new(|outcome| drop(answer.send(outcome)));

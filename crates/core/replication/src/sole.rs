@@ -82,7 +82,9 @@ impl SoleWriter {
     /// Takes proposals in `term` from now on. The whole log must be applied.
     pub(crate) fn open(&self, term: u64, is_awake: bool) {
         let mut inbox = self.inbox.lock();
-        (inbox.is_open, inbox.term, inbox.is_awake) = (true, term, is_awake);
+        inbox.is_open = true;
+        inbox.term = term;
+        inbox.is_awake = is_awake;
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -242,7 +244,8 @@ impl SoleWriter {
         };
         // Move the elements instead of taking the vector: freeing memory that another thread allocated contends for the
         // allocator's lock.
-        let (term, mut proposals) = (inbox.term, Vec::new());
+        let term = inbox.term;
+        let mut proposals = Vec::new();
         proposals.append(&mut inbox.proposals);
         let are_transient = inbox.are_transient;
         drop(inbox);

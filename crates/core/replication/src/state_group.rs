@@ -54,6 +54,14 @@ pub struct StateGroup<M: StateMachine> {
     machine: Arc<RwLock<M>>,
 }
 
+/// Another replica's answer to [`RequestKind::AppliedIndex`].
+struct AppliedIndexReply {
+    /// End index of the replica's applied entries (exclusive).
+    index: LogIndex,
+    /// Whether the replica leads under a lease.
+    is_current: bool,
+}
+
 impl<M: StateMachine> StateGroup<M> {
     pub(crate) fn new(group: Arc<RaftGroup>, machine: Arc<RwLock<M>>) -> Self {
         let handle = GroupHandle { group };
@@ -101,11 +109,11 @@ impl<M: StateMachine> StateGroup<M> {
             return self.serves() && self.is_confirmed();
         };
         let caught_up = async {
-            let (index, is_current) = self.applied_index_of(leader, within).await?;
-            while self.applied_index() < index {
+            let there = self.applied_index_of(leader, within).await?;
+            while self.applied_index() < there.index {
                 sleep(CATCH_UP_INTERVAL).await;
             }
-            Some(is_current)
+            Some(there.is_current)
         };
         timeout(within, caught_up).await == Ok(Some(true))
     }
@@ -115,7 +123,7 @@ impl<M: StateMachine> StateGroup<M> {
         let wanted = self.applied_index();
         let applied = async {
             let mut pause = CATCH_UP_INTERVAL;
-            while (self.applied_index_of(other, within).await).is_none_or(|(at, _)| at < wanted) {
+            while (self.applied_index_of(other, within).await).is_none_or(|it| it.index < wanted) {
                 sleep(pause).await;
                 pause = (pause * 2).min(within / 20);
             }
@@ -123,18 +131,19 @@ impl<M: StateMachine> StateGroup<M> {
         timeout(within, applied).await.is_ok()
     }
 
-    /// Another replica's applied index, and whether it leads under a lease.
+    /// Asks another replica how far it has applied the log.
     async fn applied_index_of(
         &self,
         other: ReplicaId,
         within: Duration,
-    ) -> Option<(LogIndex, bool)> {
+    ) -> Option<AppliedIndexReply> {
         let instances = &self.group.instances;
         let asked = instances.ask(other, RequestKind::AppliedIndex, Bytes::new(), within);
         let reply = asked.await.ok()?;
         let index = LogIndex::new(u64::from_be_bytes(*reply.head.first_chunk()?));
         // Older versions send only the index.
-        Some((index, reply.head.get(size_of::<u64>()) != Some(&0)))
+        let is_current = reply.head.get(size_of::<u64>()) != Some(&0);
+        Some(AppliedIndexReply { index, is_current })
     }
 
     /// Asks a quorum to confirm that this replica leads. On success, its applied state is at least as new as anything
@@ -145,7 +154,7 @@ impl<M: StateMachine> StateGroup<M> {
 
     /// The last known leader.
     pub fn leader(&self) -> Option<ReplicaId> {
-        self.group.leader().0
+        self.group.known_leader()
     }
 
     /// Waits until this replica serves the group no longer, or the group has stopped.

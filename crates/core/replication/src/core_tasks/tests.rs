@@ -19,7 +19,8 @@ fn by_hand() -> (CoreTasks, TaskRunner) {
 
 #[test]
 fn fifty_tasks_wake_their_core_once_and_only_after_the_last() {
-    let ((tasks, runner), count) = (by_hand(), Arc::<WakeCount>::default());
+    let (tasks, runner) = by_hand();
+    let count = Arc::<WakeCount>::default();
     let waker = Waker::from(count.clone());
     assert!(runner.poll_some(&Context::from_waker(&waker)).is_pending());
     deferring_wakes(pin!(async {

@@ -14,10 +14,16 @@ use crate::raft::types::RaftLogId;
 /// A follower may be silent for at least this many heartbeat intervals.
 const SILENT_BEATS: u32 = 3;
 
-/// For each follower that lagged at the last check: its id, its last matched entry, and since when it has been stuck at
-/// that entry.
+/// The followers that lagged at the last check.
 #[derive(Default)]
-pub(super) struct LaggingFollowers(Mutex<Vec<(ReplicaId, Option<LogIndex>, Instant)>>);
+pub(super) struct LaggingFollowers(Mutex<Vec<LaggingFollower>>);
+
+struct LaggingFollower {
+    replica: ReplicaId,
+    matched: Option<LogIndex>,
+    /// Since when the follower has been stuck at `matched`.
+    since: Instant,
+}
 
 impl LaggingFollowers {
     /// Marks as out of sync the followers that have lagged without progress for `limit`, such as on a full disk.
@@ -25,12 +31,19 @@ impl LaggingFollowers {
         let mut lagging = self.0.lock();
         let before = std::mem::take(&mut *lagging);
         for follower in followers.iter_mut().filter(|it| it.lag > 0) {
-            let (replica, matched) = (follower.replica, follower.matched);
-            let seen = before.iter().find(|it| (it.0, it.1) == (replica, matched));
-            let since = seen.map_or_else(Instant::now, |it| it.2);
+            let replica = follower.replica;
+            let matched = follower.matched;
+            let seen = before
+                .iter()
+                .find(|it| it.replica == replica && it.matched == matched);
+            let since = seen.map_or_else(Instant::now, |it| it.since);
             follower.is_stalled = since.elapsed() >= limit;
             follower.is_in_sync &= !follower.is_stalled;
-            lagging.push((replica, matched, since));
+            lagging.push(LaggingFollower {
+                replica,
+                matched,
+                since,
+            });
         }
     }
 }

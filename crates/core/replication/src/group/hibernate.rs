@@ -46,7 +46,8 @@ impl Instances {
             let Some(raft) = this.close_uses() else {
                 return false;
             };
-            let (shared, mut metrics) = (&this.shared, raft.data_metrics());
+            let shared = &this.shared;
+            let mut metrics = raft.data_metrics();
             let is_done = metrics
                 .wait_until(|now| now.last_applied == now.last_log && shared.waiting.is_empty());
             let _ = timeout(this.election_timeout, is_done).await;

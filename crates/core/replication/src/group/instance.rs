@@ -17,12 +17,13 @@ use tokio::sync::{Notify, Semaphore};
 use tokio_util::task::TaskTracker;
 
 use super::dormant::{Dormant, DormantRole};
-use super::open::open_shared;
+use super::open::{OpenedGroup, open_shared};
 use super::rest::RestGate;
 use super::uses::Uses;
 use super::{GroupContext, OpenGroupSpec};
 use crate::core_tasks::CoreTasks;
 use crate::error::OpenGroupError;
+use crate::home_cores::HomeCore;
 use crate::members::GroupStart;
 use crate::process;
 use crate::pulse::Pulses;
@@ -108,7 +109,7 @@ impl Instances {
         opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Self, OpenGroupError> {
-        let (tasks, core) = around.home_cores.of(home);
+        let HomeCore { tasks, sole_core } = around.home_cores.of(home);
         let starter = InstanceFactory {
             tasks,
             group: opening.id,
@@ -123,10 +124,12 @@ impl Instances {
         };
         let election_timeout = around.settings.election_timeout;
         let ticks = Ticks::new(&around.settings);
-        let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
+        let pulses = around.pulses.clone();
+        let campaigns = around.campaigns.clone();
         let installing = around.installing.clone();
         let open = move || open_shared(&around, opening, machine);
-        let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
+        let OpenedGroup { shared, hibernates } =
+            process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.last_applied();
         let current = match last.filter(|_| hibernates) {
             Some(last) => InstanceState::Hibernates(Arc::new(Dormant {
@@ -140,7 +143,7 @@ impl Instances {
                 InstanceState::Runs(Arc::new(raft))
             }
         };
-        let sole = SoleWriter::new(core, &shared);
+        let sole = SoleWriter::new(sole_core, &shared);
         if let InstanceState::Hibernates(dormant) = &current {
             sole.open(*dormant.last.leader_id, false);
         }

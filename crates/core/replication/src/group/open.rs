@@ -19,13 +19,19 @@ use crate::raft::shared::{GroupShared, GroupVotes};
 use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
-/// Opens the log and recovers its state. Also returns whether the group starts hibernating, which it does if this
-/// replica is its only member and resumes as leader.
+/// A group whose files are open, before it has a Raft instance.
+pub(super) struct OpenedGroup {
+    pub(super) shared: Arc<GroupShared>,
+    /// Whether the group starts hibernating, which it does if this replica is its only member and resumes as leader.
+    pub(super) hibernates: bool,
+}
+
+/// Opens the log and recovers its state.
 pub(super) fn open_shared(
     around: &GroupContext,
     opening: OpenGroupSpec,
     machine: Machine,
-) -> Result<(Arc<GroupShared>, bool), OpenGroupError> {
+) -> Result<OpenedGroup, OpenGroupError> {
     let log = around
         .directory
         .open_log(&opening.path, opening.settings.clone());
@@ -44,7 +50,7 @@ fn open_contents(
     opening: OpenGroupSpec,
     machine: Machine,
     log: Log,
-) -> Result<(Arc<GroupShared>, bool), OpenGroupError> {
+) -> Result<OpenedGroup, OpenGroupError> {
     if let GroupId::State(_) = opening.id {
         verify(&log)?;
     }
@@ -114,7 +120,10 @@ fn open_contents(
     );
     let shared = shared.map_err(|failure| stopped_by(&opened, failure))?;
     *shared.checkpoints.lock() = checkpoints;
-    Ok((Arc::new(shared), hibernates))
+    Ok(OpenedGroup {
+        shared: Arc::new(shared),
+        hibernates,
+    })
 }
 
 /// Saves the replica's vote for itself in `term`.
@@ -185,7 +194,8 @@ fn verify(log: &Log) -> Result<(), OpenGroupError> {
 }
 
 fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
-    let (reason, ends) = (error.to_string(), log.ends());
+    let reason = error.to_string();
+    let ends = log.ends();
     let (ReadLogError::Damaged { file, .. } | ReadLogError::Io { file, .. }) = error;
     OpenGroupError::Log(OpenLogError::Damaged {
         file,

@@ -39,7 +39,8 @@ impl RaftGroup {
         self: &Arc<Self>,
         wanted: &Members,
     ) -> Result<Reconfigured, ReconfigureError> {
-        let (this, wanted) = (self.clone(), wanted.clone());
+        let this = self.clone();
+        let wanted = wanted.clone();
         // Spawned so that the change completes even if the caller is cancelled.
         let stepped = process::spawn_on(&self.home, async move {
             let _alone = this
@@ -139,8 +140,10 @@ impl RaftGroup {
         if voters != now.voters {
             let stands = |voters| self.quorum_blocker(voters, &followers);
             if let Some(one) = stands(&voters).or_else(|| stands(&wanted.voters)) {
-                let (replica, lag) = (one.replica, one.lag);
-                return Ok(Step::CatchUp { replica, lag });
+                return Ok(Step::CatchUp {
+                    replica: one.replica,
+                    lag: one.lag,
+                });
             }
             let voters = voters.iter().map(|id| id.get()).collect();
             return Ok(Step::Change(ChangeMembers::ReplaceAllVoters(voters)));

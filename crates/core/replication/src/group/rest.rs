@@ -44,7 +44,10 @@ struct RestWaiters {
 }
 
 /// Ends a rest on drop, so that a cancelled rest ends too.
-struct RestGuard<'a>(&'a Instances, &'a Arc<Dormant>);
+struct RestGuard<'a> {
+    instances: &'a Instances,
+    quiet: &'a Arc<Dormant>,
+}
 
 impl RaftWrite {
     pub(super) async fn submit(self, raft: &Instance) {
@@ -114,7 +117,10 @@ impl Instances {
                 writes: Vec::new(),
             });
         }
-        let _rests = RestGuard(self, quiet);
+        let _rests = RestGuard {
+            instances: self,
+            quiet,
+        };
         *self.last_quiet.lock() = Some(quiet.clone());
         let tickets =
             (quiet.followers().iter()).map(|one| Box::pin(OptionFuture::from(one.ticket_ends())));
@@ -153,7 +159,7 @@ impl Instances {
 
 impl Drop for RestGuard<'_> {
     fn drop(&mut self) {
-        let Self(instances, quiet) = self;
+        let Self { instances, quiet } = self;
         quiet.end_tickets();
         let unsent = instances.rest_gate.waiting.lock().take();
         for write in unsent.into_iter().flat_map(|it| it.writes) {

@@ -13,7 +13,7 @@ use crate::group_handle::GroupHandle;
 use crate::process;
 use crate::raft::proposal::{LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
-use crate::raft::shared::CommandTest;
+use crate::raft::shared::{CommandTest, CommandTests};
 use crate::replication::Replication;
 
 /// How long a trim is delayed, so that all deletions within this time share one checkpoint.
@@ -48,13 +48,8 @@ impl GroupHandle {
     /// large. Only the first call has an effect.
     pub fn set_freeing_commands(&self, frees: CommandTest, deletes: CommandTest) {
         let group = &self.group;
-        if group
-            .shared
-            .commands()
-            .frees_space
-            .set((frees, deletes))
-            .is_ok()
-        {
+        let tests = CommandTests { frees, deletes };
+        if group.shared.commands().tests.set(tests).is_ok() {
             process::spawn_on(&group.home, trim_after_deletions(Arc::downgrade(group)));
         }
     }
@@ -79,12 +74,12 @@ impl RaftGroup {
     ) -> Result<SpaceReservation, NoSpace> {
         let log = &self.shared.log;
         let commands = self.shared.commands();
-        let tests = commands.frees_space.get();
-        if log.has_large_state() && tests.is_some_and(|(_, deletes)| deletes(command)) {
+        let tests = commands.tests.get();
+        if log.has_large_state() && tests.is_some_and(|it| (it.deletes)(command)) {
             commands.has_deleted.store(true, Ordering::Release);
         }
         log.reserve(bytes).or_else(|_| {
-            if !tests.is_some_and(|(frees, _)| frees(command)) {
+            if !tests.is_some_and(|it| (it.frees)(command)) {
                 return log.reserve_as(SpacePriority::Committing, bytes);
             }
             if log.has_large_state() {
@@ -122,7 +117,8 @@ impl RaftGroup {
 /// short of space, and publishers are paused before a disk refuses records. A new leader trims once, because its
 /// predecessor may have had a trim pending.
 async fn trim_after_deletions(group: Weak<RaftGroup>) {
-    let (mut known_term, mut pace) = (None, TrimPace::default());
+    let mut known_term = None;
+    let mut pace = TrimPace::default();
     loop {
         tokio::time::sleep(TRIM_INTERVAL).await;
         let Some(group) = group.upgrade() else { return };
@@ -160,7 +156,8 @@ impl TrimPace {
             .map(|it| it + TRIM_BYTES_PER_SECOND * TRIM_INTERVAL.as_secs());
         let is_due = self.is_wanted && self.allowed_bytes.is_none_or(|it| it >= state_bytes);
         if is_due {
-            (self.is_wanted, self.allowed_bytes) = (false, Some(0));
+            self.is_wanted = false;
+            self.allowed_bytes = Some(0);
         }
         is_due
     }

@@ -37,8 +37,9 @@ impl Uses {
 
     /// Closes the instance to new users; returns false if it is in use.
     pub(super) fn close(&self) -> bool {
-        let (free, closed) = (Ordering::AcqRel, Ordering::Acquire);
-        self.0.compare_exchange(0, CLOSED, free, closed).is_ok()
+        self.0
+            .compare_exchange(0, CLOSED, Ordering::AcqRel, Ordering::Acquire)
+            .is_ok()
     }
 
     /// Whether the instance is open and has no user.

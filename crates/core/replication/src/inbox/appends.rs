@@ -56,6 +56,13 @@ struct InFlightAppend {
     _counted: Option<RequestGuard>,
 }
 
+/// A valid append's entries for Raft.
+struct CheckedEntries {
+    entries: Vec<RaftLogEntry>,
+    /// How many of the entries, from the first on, the log already has.
+    known: usize,
+}
+
 /// The last of the consecutive entries that were passed to Raft, with its end offset and its leader's vote.
 #[derive(Clone, Copy)]
 struct LastSubmitted {
@@ -104,7 +111,8 @@ impl Appends {
         let is_fed = |raft: Arc<_>| Arc::as_ptr(&raft) == feed.instance.as_ptr();
         if !self.instances.current().is_some_and(is_fed) {
             self.answer_all().await;
-            (self.feed, self.newest) = (None, None);
+            self.feed = None;
+            self.newest = None;
         }
     }
 
@@ -123,7 +131,7 @@ impl Appends {
             return reply.refuse("malformed append");
         };
         self.drop_stale_feed().await;
-        let (entries, known) = match self.check(from, &append).await {
+        let CheckedEntries { entries, known } = match self.check(from, &append).await {
             Ok(checked) => checked,
             Err(reason) => {
                 // Late appends of a replaced leader may legitimately conflict with its successor.
@@ -210,13 +218,8 @@ impl Appends {
         });
     }
 
-    /// Validates the append against the local log. Returns the entries for Raft, and how many of them the log already
-    /// has.
-    async fn check(
-        &mut self,
-        from: ReplicaId,
-        append: &Append,
-    ) -> Result<(Vec<RaftLogEntry>, usize), String> {
+    /// Validates the append against the local log.
+    async fn check(&mut self, from: ReplicaId, append: &Append) -> Result<CheckedEntries, String> {
         let refused = |refusal: check::AppendRefusal| refusal.to_string();
         let mut entries = check::entries(append, from.get()).map_err(refused)?;
         if let Some(failed) = self.shared.log.failed() {
@@ -224,7 +227,7 @@ impl Appends {
         }
         if entries.is_empty() {
             check::junction(append, &entries, &*self.shared).map_err(refused)?;
-            return Ok((entries, 0));
+            return Ok(CheckedEntries { entries, known: 0 });
         }
         let follows = self.newest.filter(|newest| {
             newest.vote == append.vote && append.prev == Some(newest.id) && self.feed.is_some()
@@ -238,7 +241,7 @@ impl Appends {
                 term.is_some_and(|term| term.get() == *entry.log_id.leader_id)
             };
             let known = entries.iter().take_while(is_here).count();
-            return Ok((entries, known));
+            return Ok(CheckedEntries { entries, known });
         }
         // Where this append joins the log depends on the appends in flight, so wait for them.
         self.answer_all().await;
@@ -258,7 +261,7 @@ impl Appends {
                 at
             }
         };
-        Ok((entries, known))
+        Ok(CheckedEntries { entries, known })
     }
 
     fn remember(&mut self, append: &Append, entries: &[RaftLogEntry]) {

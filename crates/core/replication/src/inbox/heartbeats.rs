@@ -60,7 +60,8 @@ pub(super) async fn answer(
     raft: &Instance,
     heartbeat: AppendEntriesRequest<Types>,
 ) -> Result<StreamAppendResult<Types>, String> {
-    let (vote, named) = (heartbeat.vote, heartbeat.prev_log_id);
+    let vote = heartbeat.vote;
+    let named = heartbeat.prev_log_id;
     let given = <Runtime as AsyncRuntime>::Instant::now();
     let mut synced = pin!(raft.append_entries(heartbeat).map(|answer| match answer {
         Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)) =>

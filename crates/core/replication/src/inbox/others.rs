@@ -49,7 +49,7 @@ pub(super) async fn vote(
     }
     // End the ticket first, or a pulse could renew the lease after the check below.
     group.instances.ticks.end_ticket();
-    let (leader, _) = group.leader();
+    let leader = group.known_leader();
     if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
     {
         return Err("its leader's lease has not expired".into());
@@ -68,7 +68,8 @@ pub(super) async fn vote(
 pub(super) async fn snapshot(
     group: &RaftGroup,
     from: ReplicaId,
-    (head, bytes): (SnapshotPart, Bytes),
+    head: SnapshotPart,
+    bytes: Bytes,
 ) -> Result<PeerReply, String> {
     let vote = head.vote;
     if !is_leader(&vote, from) || crc32fast::hash(&bytes) != head.checksum {

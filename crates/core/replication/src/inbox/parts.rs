@@ -109,7 +109,8 @@ mod tests {
     fn no_part_is_kept_of_a_snapshot_that_is_too_large_to_store() {
         let largest = CHECKPOINT_BYTES_MAX as u64;
         for (bytes, is_kept) in [(largest, true), (largest + 1, false)] {
-            let (mut parts, mut request) = (SnapshotAssembler::default(), part(0, 5));
+            let mut parts = SnapshotAssembler::default();
+            let mut request = part(0, 5);
             let head = SnapshotPart::decode(&request.head).unwrap();
             request.head = SnapshotPart { bytes, ..head }.encode();
             assert_eq!(parts.take(ReplicaId::new(2), &request).is_ok(), is_kept);
@@ -120,7 +121,8 @@ mod tests {
     #[test]
     fn parts_are_assembled_and_a_missing_part_is_an_error() {
         let mut parts = SnapshotAssembler::default();
-        let (leader, other) = (ReplicaId::new(2), ReplicaId::new(3));
+        let leader = ReplicaId::new(2);
+        let other = ReplicaId::new(3);
         assert_eq!(whole(parts.take(leader, &part(0, 13))).unwrap(), WHOLE);
         assert_eq!(whole(parts.take(leader, &part(0, 5))), None);
         assert_eq!(whole(parts.take(leader, &part(5, 9))), None);

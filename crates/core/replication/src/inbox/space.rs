@@ -24,9 +24,15 @@ const STALL: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 pub(super) struct FollowerSpace {
-    /// The leader's commit index at the last refusal, and when it was first seen.
-    stalled: Option<(Option<RaftLogId>, Instant)>,
+    stalled: Option<StalledCommit>,
     needed_until: Option<Instant>,
+}
+
+/// The leader's commit index at the last refusal.
+struct StalledCommit {
+    committed: Option<RaftLogId>,
+    /// When this commit index was first seen.
+    since: Instant,
 }
 
 impl FollowerSpace {
@@ -55,9 +61,12 @@ impl FollowerSpace {
 
     fn is_needed(&mut self, committed: Option<RaftLogId>) -> bool {
         let now = Instant::now();
-        self.stalled.take_if(|(at, _)| *at != committed);
-        let (_, since) = self.stalled.get_or_insert((committed, now));
-        if now >= *since + STALL {
+        self.stalled.take_if(|it| it.committed != committed);
+        let stalled = self.stalled.get_or_insert(StalledCommit {
+            committed,
+            since: now,
+        });
+        if now >= stalled.since + STALL {
             self.needed_until = Some(now + STALL);
         }
         self.needed_until.is_some_and(|until| now < until)

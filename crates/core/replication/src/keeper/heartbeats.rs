@@ -29,7 +29,8 @@ pub(super) async fn send(
     raft: &Instance,
     is_only_voter: bool,
 ) -> Infallible {
-    let (began, interval) = (Instant::now(), instances.ticks.heartbeat);
+    let began = Instant::now();
+    let interval = instances.ticks.heartbeat;
     let withheld = WithheldGuard(&instances.shared.links.withheld);
     let is_partition = matches!(instances.group(), GroupId::Log { .. });
     let mut rests_from = began + interval;
@@ -49,7 +50,8 @@ pub(super) async fn send(
                 _ => rests_from = Instant::now() + interval * RESTLESS_BEATS,
             }
         }
-        let (silence, lease) = (instances.quorum_silence(), instances.lease());
+        let silence = instances.quorum_silence();
+        let lease = instances.lease();
         let is_silent = !is_only_voter && is_silent_after(since_start(silence), lease);
         // The commit index is withheld based on the whole silence, including the time before this task began, because
         // waking does not renew the lease.

@@ -85,10 +85,8 @@ impl<'a> Successor<'a> {
     /// Stands for election whenever that is due. Sets no timer while the leader is healthy.
     async fn watch(self) -> Infallible {
         loop {
-            let (alarm, changed) = (
-                self.leader.alarm.notified(),
-                self.instances.changed.notified(),
-            );
+            let alarm = self.leader.alarm.notified();
+            let changed = self.instances.changed.notified();
             let dormant = self.instances.dormant();
             let ticket_ends = dormant.and_then(|now| now.followed()?.ticket_ends());
             let due = self.due_in();

@@ -84,7 +84,8 @@ pub(super) async fn offer(
         leader: dormant.leader,
         last: dormant.last,
     };
-    let (to, timeout) = (follower.contact.replica, instances.election_timeout / 2);
+    let to = follower.contact.replica;
+    let timeout = instances.election_timeout / 2;
     let reply = instances.ask(to, kind, asked.encode(), timeout).await;
     let answer = Hibernated::decode(&reply.ok()?.head)?;
     match answer {

@@ -34,28 +34,49 @@ pub struct CleanerReport {
 #[derive(Default)]
 pub(crate) struct LocalCleaning {
     report: CleanerReport,
-    /// For each replica that copies settled records from this one: its furthest progress, as the copy's end and the
-    /// next offset, and the deadline for its next step.
-    lent: BTreeMap<ReplicaId, ((Offset, Offset), Instant)>,
+    /// The replicas that copy settled records from this one.
+    lent: BTreeMap<ReplicaId, ServedCopy>,
+}
+
+/// Another replica's copy of this replica's settled records.
+struct ServedCopy {
+    furthest: ServedCopyProgress,
+    /// The deadline for the copy's next step.
+    until: Instant,
+}
+
+/// How far a copy has come. The order of the fields is that of the comparison.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ServedCopyProgress {
+    /// The offset at which the copy ends.
+    reach: Offset,
+    next_offset: Offset,
 }
 
 impl LocalCleaning {
     /// Records that a part was sent to replica `to`. Only progress extends the deadline, so a copy that keeps failing
     /// does not delay cleaning.
     pub(crate) fn record_lent(&mut self, to: ReplicaId, wanted: WantedPart, next_offset: Offset) {
-        let progress = (wanted.reach, next_offset);
+        let progress = ServedCopyProgress {
+            reach: wanted.reach,
+            next_offset,
+        };
         if wanted.extends
             && self
                 .lent
                 .get(&to)
-                .is_none_or(|(furthest, _)| progress > *furthest)
+                .is_none_or(|copy| progress > copy.furthest)
         {
             let wait = if next_offset < wanted.reach {
                 NEXT_PART_WAIT
             } else {
                 INSTALL_WAIT
             };
-            self.lent.insert(to, (progress, Instant::now() + wait));
+            let copy = ServedCopy {
+                furthest: progress,
+                until: Instant::now() + wait,
+            };
+            self.lent.insert(to, copy);
         }
     }
 }
@@ -111,7 +132,8 @@ impl LogGroup {
 
     /// The total size of the segments that hold offsets from [`LogGroup::dirty_from`] on.
     pub fn dirty_bytes(&self) -> u64 {
-        let (from, segments) = (self.dirty_from(), self.log().unsettled_segments());
+        let from = self.dirty_from();
+        let segments = self.log().unsettled_segments();
         let dirty = segments
             .iter()
             .filter(|it| it.end_offset > it.base_offset.max(from));
@@ -126,8 +148,9 @@ impl LogGroup {
     /// Whether another replica is copying settled records from this one. If a cleaning advances the snapshot meanwhile,
     /// that replica has to begin again.
     pub fn is_being_copied(&self) -> bool {
-        let (local, now) = (self.group.shared.cleaning.get(), Instant::now());
-        local.is_some_and(|it| it.lock().lent.values().any(|(_, until)| now < *until))
+        let local = self.group.shared.cleaning.get();
+        let now = Instant::now();
+        local.is_some_and(|it| it.lock().lent.values().any(|copy| now < copy.until))
     }
 
     /// The cleaner's last report for this replica.
@@ -158,7 +181,9 @@ mod tests {
     async fn a_source_waits_for_each_copy_that_advances_towards_a_snapshot() {
         let mut local = LocalCleaning::default();
         // The copier's own first file ends at 5.
-        let (from, up_to, reach) = (Offset::ZERO, Offset::new(5), Offset::new(9));
+        let from = Offset::ZERO;
+        let up_to = Offset::new(5);
+        let reach = Offset::new(9);
         for (to, extends, next, wait) in [
             (1, true, 5, NEXT_PART_WAIT),
             (1, true, 5, Duration::ZERO),
@@ -177,7 +202,7 @@ mod tests {
                 },
                 Offset::new(next),
             );
-            assert_eq!(local.lent[&to].1 - Instant::now(), wait);
+            assert_eq!(local.lent[&to].until - Instant::now(), wait);
             tokio::time::advance(NEXT_PART_WAIT).await;
         }
     }

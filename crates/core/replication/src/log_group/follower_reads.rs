@@ -44,10 +44,17 @@ pub(crate) struct FollowerReads {
 struct LeaderCommits {
     /// The highest commit index received. Heartbeats overtake appends, so the last request need not carry the highest.
     highest: Option<RaftLogId>,
-    /// A commit index that may not be applied yet, and the last time at which it was still the highest.
-    awaited: Option<(Option<RaftLogId>, Instant)>,
+    awaited: Option<AwaitedCommit>,
     /// The last time at which an earlier, already applied commit index was still the highest.
     reached: Option<Instant>,
+}
+
+/// A commit index that may not be applied yet.
+#[derive(Clone, Copy)]
+struct AwaitedCommit {
+    committed: Option<RaftLogId>,
+    /// The last time at which `committed` was still the highest.
+    at: Instant,
 }
 
 impl LeaderCommits {
@@ -56,15 +63,18 @@ impl LeaderCommits {
         self.reached = self.current_at(applied);
         if self
             .awaited
-            .is_none_or(|(it, _)| it <= applied || it == self.highest)
+            .is_none_or(|it| it.committed <= applied || it.committed == self.highest)
         {
-            self.awaited = Some((self.highest, at));
+            self.awaited = Some(AwaitedCommit {
+                committed: self.highest,
+                at,
+            });
         }
     }
 
     fn current_at(&self, applied: Option<RaftLogId>) -> Option<Instant> {
-        let reached = self.awaited.filter(|(it, _)| *it <= applied);
-        self.reached.max(reached.map(|(_, at)| at))
+        let reached = self.awaited.filter(|it| it.committed <= applied);
+        self.reached.max(reached.map(|it| it.at))
     }
 }
 
@@ -96,7 +106,8 @@ impl GroupShared {
 impl LogGroup {
     /// Whether this is a follower that consumers may read from.
     pub fn is_current_follower(&self) -> bool {
-        let (group, shared) = (&self.group, &self.group.shared);
+        let group = &self.group;
+        let shared = &self.group.shared;
         let current_at = match group.instances.dormant() {
             Some(dormant) => dormant.followed().and_then(|leader| leader.heard()),
             None => {
@@ -107,7 +118,7 @@ impl LogGroup {
             }
         };
         current_at.is_some_and(|at| at.elapsed() < group.instances.lease())
-            && group.leader().0 != Some(group.replica)
+            && group.known_leader() != Some(group.replica)
             && group.stopped().is_none()
     }
 
@@ -173,7 +184,8 @@ mod tests {
     #[test]
     fn a_follower_is_as_current_as_the_last_commit_index_that_it_has_applied() {
         let id = |index| Some(raft_id(1, index));
-        let (mut commits, start) = (LeaderCommits::default(), Instant::now());
+        let mut commits = LeaderCommits::default();
+        let start = Instant::now();
         let at = |second| start + Duration::from_secs(second);
         // Always one entry behind.
         for second in 1..=5 {

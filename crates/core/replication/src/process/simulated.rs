@@ -147,9 +147,7 @@ impl SimulatedProcess {
 
 impl Inner {
     fn chance(&mut self) -> u64 {
-        let (next, number) = split_mix(self.chance);
-        self.chance = next;
-        number
+        split_mix(&mut self.chance)
     }
 }
 

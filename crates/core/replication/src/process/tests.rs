@@ -50,6 +50,7 @@ async fn what_blocks_takes_simulated_time_and_chance_repeats_itself_in_a_simulat
     };
     let first = draw().await;
     assert_eq!(draw().await, first);
-    assert!(first.1 >= Duration::from_millis(10));
+    let (_, took) = first;
+    assert!(took >= Duration::from_millis(10));
     assert_ne!(random_u64(), random_u64());
 }

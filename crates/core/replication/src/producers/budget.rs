@@ -52,7 +52,8 @@ impl ProducerBudget {
     /// Builds the error and logs it, at most once per `WARN_INTERVAL`, because Kafka clients retry it without showing
     /// its message.
     pub(crate) fn refuse(&self) -> TooManyProducers {
-        let (limit, mut warned_at) = (self.limit, self.warned_at.lock());
+        let limit = self.limit;
+        let mut warned_at = self.warned_at.lock();
         if warned_at.is_none_or(|warned_at| warned_at.elapsed() >= WARN_INTERVAL) {
             *warned_at = Some(Instant::now());
             tracing::warn!(

@@ -144,7 +144,8 @@ impl Producers {
         let Some(stamp) = header.producer() else {
             return verdict;
         };
-        let (producer, known) = (stamp.id, self.tracked.get(&stamp.id.get()));
+        let producer = stamp.id;
+        let known = self.tracked.get(&stamp.id.get());
         if known.is_some_and(|it| it.reuses_sequence(header, stamp, terms))
             && !planted::has(Bug::RetryAcrossMarker)
         {

@@ -179,7 +179,8 @@ impl Contact {
         let is_silent = incoming.is_none_or(|session| is_late(session.renewed()));
         let is_lost = matches!(state.outgoing, Outgoing::Disconnected) && is_late(state.alive);
         let is_news = (is_silent && !state.is_silent) || (is_lost && !state.is_lost);
-        (state.is_silent, state.is_lost) = (is_silent, is_lost);
+        state.is_silent = is_silent;
+        state.is_lost = is_lost;
         drop(state);
         if is_news {
             self.alarm.notify_waiters();

@@ -175,7 +175,8 @@ impl Ticket {
     /// Whether the follower holds the ticket when it answers a pulse that is sent after this call.
     pub(crate) fn confirm(&self) -> impl Future<Output = bool> + use<> {
         let begun = self.session.tickets.lock().pulses;
-        let (mut renewals, end) = (self.session.renewals.subscribe(), self.end.clone());
+        let mut renewals = self.session.renewals.subscribe();
+        let end = self.end.clone();
         self.session.hurry.notify_one();
         async move {
             let is_renewed = tokio::select! {

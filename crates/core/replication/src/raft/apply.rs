@@ -172,8 +172,8 @@ impl Applied {
     }
 
     pub(crate) fn readable(&self) -> GroupEnds {
-        let (log_start, high_watermark) =
-            (self.machine.first_offset(), self.position.high_watermark);
+        let log_start = self.machine.first_offset();
+        let high_watermark = self.position.high_watermark;
         let producers = self.machine.producers();
         let last_stable = producers.map_or(high_watermark, |it| it.last_stable(high_watermark));
         GroupEnds {

@@ -69,7 +69,8 @@ impl Handover {
         let request = TransferLeaderRequest::new(self.vote, self.heir, self.matched);
         let calls = self.voters.into_iter().map(|voter| {
             let mut client = network.client(voter, RequestKind::Append);
-            let (request, option) = (request.clone(), RPCOption::new(timeout));
+            let request = request.clone();
+            let option = RPCOption::new(timeout);
             async move { client.transfer_leader(request, option).await }
         });
         for outcome in join_all(calls).await {

@@ -208,7 +208,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_dropped_receiver_drops_its_messages_and_fails_a_blocked_sender() {
-        let ((sender, receiver), message) = (LightMpsc::channel(1), Arc::new(()));
+        let (sender, receiver) = LightMpsc::channel(1);
+        let message = Arc::new(());
         sender.push(message.clone()).unwrap();
         let kept = sender.clone();
         let blocked = tokio::spawn(async move { sender.send(Arc::default()).await });

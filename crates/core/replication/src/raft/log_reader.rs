@@ -142,7 +142,8 @@ async fn read_with_retry<T: Send + 'static>(
     read: impl Fn(&Log) -> Result<T, RaftReadError> + Clone + Send + 'static,
 ) -> io::Result<T> {
     loop {
-        let (log, read) = (log.clone(), read.clone());
+        let log = log.clone();
+        let read = read.clone();
         let path = log.path().to_owned();
         match blocking(move || Ok(read(&log))).await? {
             Ok(found) => return Ok(found),
@@ -304,7 +305,8 @@ impl RaftLogReader<Types> for LogReader {
             let index = LogIndex::new((end - 1).min(range.end().index));
             to_raft(model::LogId { term: *term, index })
         });
-        let (first, last) = (range.start().index, *range.end());
+        let first = range.start().index;
+        let last = *range.end();
         let in_range = last_ones.filter(|id| id.index >= first && *id <= last);
         Ok(in_range.collect())
     }

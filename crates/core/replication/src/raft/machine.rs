@@ -303,14 +303,16 @@ impl PartitionMachine {
             bytes.try_get_u32().map_err(|_| malformed)?
         };
         if let (1.., [TRANSACTIONS, rest @ ..]) = (sections, bytes) {
-            (sections, bytes) = (sections - 1, rest);
+            sections -= 1;
+            bytes = rest;
             restored
                 .producers
                 .decode_transactions(&mut bytes)
                 .ok_or(malformed)?;
         }
         if let (1.., [CLEANING, rest @ ..]) = (sections, bytes) {
-            (sections, bytes) = (sections - 1, rest);
+            sections -= 1;
+            bytes = rest;
             let cleaning = CleaningState::decode(&mut bytes).ok_or("malformed cleaning state")?;
             restored.cleaning = Some(Box::new(cleaning));
         }
@@ -373,7 +375,8 @@ mod tests {
             barrier_time: model::Timestamp::from_millis(time),
             horizon: Offset::new(horizon),
         };
-        let (mut machine, mut bytes) = (Machine::partition(), BytesMut::new());
+        let mut machine = Machine::partition();
+        let mut bytes = BytesMut::new();
         machine.clean(order(u64::MAX, 4, 1, 0), Offset::new(8));
         machine.clean(order(9, 6, 2, 6), Offset::new(20));
         machine.clean(order(1, 5, 7, 0), Offset::new(20));

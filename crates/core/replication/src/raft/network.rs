@@ -137,7 +137,8 @@ impl ReplicaLink {
     pub(super) fn send(
         &self,
         kind: RequestKind,
-        (head, entries): (Bytes, Vec<Bytes>),
+        head: Bytes,
+        entries: Vec<Bytes>,
         timeout: Duration,
     ) -> peers::Called {
         let request = PeerRequest {
@@ -152,10 +153,11 @@ impl ReplicaLink {
     async fn ask(
         &self,
         kind: RequestKind,
-        message: (Bytes, Vec<Bytes>),
+        head: Bytes,
+        entries: Vec<Bytes>,
         timeout: Duration,
     ) -> Result<PeerReply, Unreachable<Types>> {
-        let called = async { self.send(kind, message, timeout).await?.await };
+        let called = async { self.send(kind, head, entries, timeout).await?.await };
         called.await.map_err(unreachable)
     }
 
@@ -275,10 +277,13 @@ impl RaftNetworkV2<Types> for ReplicaClient {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let message = (wire::encode_transfer(&request), Vec::new());
-        let sent = self
-            .link
-            .ask(RequestKind::TransferLeader, message, option.hard_ttl());
+        let head = wire::encode_transfer(&request);
+        let sent = self.link.ask(
+            RequestKind::TransferLeader,
+            head,
+            Vec::new(),
+            option.hard_ttl(),
+        );
         let reply = sent.await?;
         let handed = wire::decode_transfer_response(&reply.head);
         Ok(handed.ok_or_else(|| {
@@ -314,10 +319,12 @@ impl ReplicaClient {
         loop {
             let next = rest.split_to(rest.len().min(SNAPSHOT_PART_BYTES));
             let bytes = next.len() as u64;
-            let message = (part.encode(), vec![next]);
+            let head = part.encode();
             let installed_bytes = if rest.is_empty() { part.bytes } else { 0 };
             let timeout = snapshot_timeout(installed_bytes);
-            let sent = self.link.ask(RequestKind::Snapshot, message, timeout);
+            let sent = self
+                .link
+                .ask(RequestKind::Snapshot, head, vec![next], timeout);
             let reply = sent.await?;
             if rest.is_empty() {
                 let installed = wire::decode_installed(&reply.head);
@@ -343,8 +350,9 @@ impl ReplicaClient {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let message = (wire::encode_vote_request(&request), Vec::new());
-        let reply = self.link.ask(kind, message, option.hard_ttl()).await?;
+        let head = wire::encode_vote_request(&request);
+        let sent = self.link.ask(kind, head, Vec::new(), option.hard_ttl());
+        let reply = sent.await?;
         let asked = wire::decode_vote_response(&reply.head);
         Ok(asked.ok_or_else(|| self.link.invalid_response("malformed vote"))?)
     }

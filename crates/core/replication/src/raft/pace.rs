@@ -57,7 +57,8 @@ impl CatchUpLimiter {
 
 /// Charges `bytes` against the rate. Returns the time to wait for, if it is in the future.
 fn pay(paid_at: &Mutex<Option<Instant>>, bytes: u64, bytes_per_second: u64) -> Option<Instant> {
-    let (now, mut paid_at) = (Instant::now(), paid_at.lock());
+    let now = Instant::now();
+    let mut paid_at = paid_at.lock();
     let cost = Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);
     let from = paid_at
         .unwrap_or(now)

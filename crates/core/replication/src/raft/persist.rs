@@ -29,7 +29,8 @@ pub(crate) async fn persist(
     act: impl Fn(&GroupShared) -> Result<(), PersistFailure> + Clone + Send + 'static,
 ) -> io::Result<()> {
     loop {
-        let (shared_there, act) = (shared.clone(), act.clone());
+        let shared_there = shared.clone();
+        let act = act.clone();
         let outcome = blocking(move || Ok(act(&shared_there))).await?;
         match outcome {
             Ok(()) => return Ok(()),

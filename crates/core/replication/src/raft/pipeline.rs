@@ -178,10 +178,10 @@ where
             committed: request.leader_commit.filter(|_| tells_commit),
             batches,
         };
-        let message = append.encode();
-        sent.bytes = message.0.len() + message.1.iter().map(bytes::Bytes::len).sum::<usize>();
+        let (head, records) = append.encode();
+        sent.bytes = head.len() + records.iter().map(bytes::Bytes::len).sum::<usize>();
         sent.at = Some(Instant::now());
-        let called = self.link.send(self.kind, message, self.timeout);
+        let called = self.link.send(self.kind, head, records, self.timeout);
         self.bytes += sent.bytes;
         self.sent = last;
         if let Some(position) = &self.position {
@@ -217,7 +217,8 @@ where
         let appended = wire::decode_appended(&reply.head);
         let appended =
             appended.ok_or_else(|| self.link.invalid_response("malformed append result"))?;
-        let (to, settled) = (self.link.to, &self.link.shared.settled);
+        let to = self.link.to;
+        let settled = &self.link.shared.settled;
         settled.record(to, sent.term, appended.is_settled);
         match appended.result {
             Ok(matched) if matched == sent.last => {
@@ -245,7 +246,8 @@ where
         if self.kind != RequestKind::Heartbeat && Some(missing) > *self.acknowledged {
             return Ok(());
         }
-        let (to, group) = (self.link.to, self.link.group);
+        let to = self.link.to;
+        let group = self.link.group;
         let text = format!(
             "replica {to} lacks entry {missing} of {group}, which it acknowledged: its disk has not kept what it had synced. \
              It gets nothing more until its broker is started with an empty data directory, which other replicas fill"

@@ -27,7 +27,7 @@ pub(crate) fn recover(
         applied.restore(&newest.bytes).map_err(contents)?;
         log.set_state_bytes(newest.bytes.len());
     }
-    let (snapshot, lost) = stored_snapshot(log, applied.machine.keeps_log_from())?;
+    let SnapshotSearch { snapshot, lost } = stored_snapshot(log, applied.machine.keeps_log_from())?;
     if let Some(newer) = snapshot
         .as_ref()
         .filter(|snapshot| snapshot.position.last > applied.position.last)
@@ -120,20 +120,37 @@ pub(crate) fn stopped_by(log: &Log, failure: PersistFailure) -> OpenGroupError {
     }
 }
 
+/// The result of looking for a group's snapshot.
+#[derive(Default)]
+struct SnapshotSearch {
+    snapshot: Option<StoredSnapshot>,
+    /// Why the snapshot is lost, if there was one and no checkpoint replaces it.
+    lost: Option<String>,
+}
+
+impl SnapshotSearch {
+    fn found(snapshot: StoredSnapshot) -> Self {
+        Self {
+            snapshot: Some(snapshot),
+            lost: None,
+        }
+    }
+}
+
 /// Returns the snapshot, or why it is lost. The oldest checkpoint replaces a lost snapshot: the snapshot was made from
 /// a checkpoint, which lives as long as the log's first segment. A later checkpoint is not used if records before it
 /// are needed, because the log is purged up to the snapshot.
 fn stored_snapshot(
     log: &Log,
     keeps_from: Option<Offset>,
-) -> Result<(Option<StoredSnapshot>, Option<String>), OpenGroupError> {
+) -> Result<SnapshotSearch, OpenGroupError> {
     let lost = match log.read_snapshot() {
-        Ok(None) => return Ok((None, None)),
+        Ok(None) => return Ok(SnapshotSearch::default()),
         Ok(Some(bytes)) => {
             let snapshot = StoredSnapshot::read(bytes).ok_or_else(|| {
                 contents("its snapshot is in a form that this version does not know")
             })?;
-            return Ok((Some(snapshot), None));
+            return Ok(SnapshotSearch::found(snapshot));
         }
         Err(error) if error.is_loss() => error,
         Err(error) => return Err(error.into()),
@@ -155,11 +172,14 @@ fn stored_snapshot(
             }
             tracing::error!(error = %lost, %base, "snapshot replaced by a checkpoint");
             log.write_snapshot(&snapshot.bytes)?;
-            return Ok((Some(snapshot), None));
+            return Ok(SnapshotSearch::found(snapshot));
         }
     }
     // If nothing is purged, replaying the log rebuilds the state.
-    Ok((None, Some(lost.to_string())))
+    Ok(SnapshotSearch {
+        snapshot: None,
+        lost: Some(lost.to_string()),
+    })
 }
 
 fn newest_checkpoint(log: &Log) -> Result<Option<StoredSnapshot>, OpenGroupError> {

@@ -9,10 +9,16 @@ use parking_lot::Mutex;
 
 use super::types::RaftLogId;
 
-/// One group's replay: the last acknowledged entry, and the followers that hold it. It is active only for a moment
-/// after the group wakes.
+/// One group's replay. It is active only for a moment after the group wakes.
 #[derive(Default)]
-pub(crate) struct Replay(Mutex<Option<(RaftLogId, Vec<ReplicaId>)>>);
+pub(crate) struct Replay(Mutex<Option<ActiveReplay>>);
+
+struct ActiveReplay {
+    /// The last acknowledged entry.
+    last: RaftLogId,
+    /// The followers that hold `last`.
+    followers: Vec<ReplicaId>,
+}
 
 /// Ends the replay on drop.
 #[must_use]
@@ -28,7 +34,7 @@ impl Replay {
     /// Begins a replay for `followers`, which have acknowledged the log up to `last`. The instance must get no other
     /// request until the guard is dropped.
     pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) -> ReplayGuard<'_> {
-        *self.0.lock() = Some((last, followers));
+        *self.0.lock() = Some(ActiveReplay { last, followers });
         ReplayGuard(self)
     }
 
@@ -40,7 +46,6 @@ impl Replay {
     pub(super) fn answers(&self, follower: ReplicaId, last: Option<RaftLogId>) -> bool {
         let replay = self.0.lock();
         let replay = replay.as_ref();
-        replay
-            .is_some_and(|(known, followers)| last <= Some(*known) && followers.contains(&follower))
+        replay.is_some_and(|it| last <= Some(it.last) && it.followers.contains(&follower))
     }
 }

@@ -39,8 +39,11 @@ pub(crate) enum Proposer {
 impl Proposer {
     /// A proposer that discards the outcome.
     pub(crate) fn unheard() -> Self {
-        let (answer, bytes) = (oneshot::channel().0, None);
-        Self::Caller { answer, bytes }
+        let (answer, _) = oneshot::channel();
+        Self::Caller {
+            answer,
+            bytes: None,
+        }
     }
 
     pub(crate) fn answer(self, outcome: WriteOutcome) {

@@ -129,6 +129,14 @@ pub(crate) struct GroupShared {
 
 pub(crate) type CommandTest = fn(&[u8]) -> bool;
 
+/// The tests that classify a state group's commands.
+pub(crate) struct CommandTests {
+    /// Whether a command does nothing but free space.
+    pub(crate) frees: CommandTest,
+    /// Whether a command deletes anything.
+    pub(crate) deletes: CommandTest,
+}
+
 /// The state that only groups with commands need.
 #[derive(Default)]
 pub(crate) struct GroupCommands {
@@ -136,8 +144,8 @@ pub(crate) struct GroupCommands {
     pub(crate) applied: watch::Sender<u64>,
     /// Held while a batch and its command are submitted, to keep them adjacent.
     pub(crate) proposing: tokio::sync::Mutex<()>,
-    /// Two tests of a state group's command: whether it only frees space, and whether it deletes anything.
-    pub(crate) frees_space: OnceLock<(CommandTest, CommandTest)>,
+    /// See [`GroupHandle::set_freeing_commands`](crate::GroupHandle::set_freeing_commands).
+    pub(crate) tests: OnceLock<CommandTests>,
     /// See [`GroupHandle::mark_busy`](crate::GroupHandle::mark_busy).
     pub(crate) is_busy: AtomicBool,
     /// Whether a state group's leader has scheduled a trim of the log.
@@ -210,12 +218,11 @@ impl GroupShared {
     /// Rebuilds the tail state from the applied producers and the unapplied entries, and infers commits from membership
     /// changes. Fails if the log does not continue where the applied state ends. Blocks.
     pub(crate) fn rebuild_tail(&self) -> Result<(), PersistFailure> {
-        let (mut tail, from, behind) = {
-            let applied = self.applied.read();
-            let position = &applied.position;
-            let producers = applied.machine.producers().cloned().unwrap_or_default();
-            (producers, position.next(), position.high_watermark)
-        };
+        let applied = self.applied.read();
+        let mut tail = applied.machine.producers().cloned().unwrap_or_default();
+        let from = applied.position.next();
+        let behind = applied.position.high_watermark;
+        drop(applied);
         if planted::has(Bug::ForgetProducersOfTheTail) {
             *self.tail.lock() = tail;
             return Ok(());
@@ -226,7 +233,8 @@ impl GroupShared {
         }
         let mut range = from.max(ends.first_index)..ends.end_index;
         // A leader proposes a change of members only after the previous one is committed.
-        let (mut newest_change, mut committed_change) = (None, None);
+        let mut newest_change = None;
+        let mut committed_change = None;
         while range.start < range.end {
             let headers = self.log.read_headers(range.clone(), HEADERS_AT_ONCE)?;
             let Some(last) = headers.last() else { break };
@@ -250,18 +258,16 @@ impl GroupShared {
 
     /// Publishes the applied state. Internal entries do not notify the watchers of `ends`.
     pub(crate) fn publish(&self) {
-        let (now, last, debt) = {
-            let applied = self.applied.read();
-            self.barrier
-                .store(applied.machine.barrier().get(), Ordering::Release);
-            (
-                applied.readable(),
-                applied.position.last,
-                applied.machine.debt(),
-            )
-        };
+        let applied = self.applied.read();
+        self.barrier
+            .store(applied.machine.barrier().get(), Ordering::Release);
+        let now = applied.readable();
+        let last = applied.position.last;
+        let debt = applied.machine.debt();
+        drop(applied);
         self.record_debt(debt);
-        let (mut trimmed, mut has_moved) = (false, false);
+        let mut trimmed = false;
+        let mut has_moved = false;
         self.ends.send_if_modified(|ends| {
             trimmed = ends.log_start != now.log_start;
             has_moved = std::mem::replace(ends, now) != now;

@@ -156,7 +156,8 @@ impl GroupShared {
         let senseless = |reason| io::Error::other(format!("the leader's snapshot: {reason}"));
         let position = AppliedPosition::decode(&mut &bytes[..])
             .ok_or_else(|| senseless("malformed position".to_owned()))?;
-        let (last, behind) = (position.last, position.high_watermark);
+        let last = position.last;
+        let behind = position.high_watermark;
         let applied = self.applied.read().position.clone();
         if last < applied.last || behind < applied.high_watermark {
             return Err(senseless(format!(

@@ -177,7 +177,8 @@ struct FollowGuard<'a>(&'a Ticks);
 impl Drop for FollowGuard<'_> {
     fn drop(&mut self) {
         let mut contact = self.0.contact.lock();
-        (contact.follows, contact.accepted) = (false, None);
+        contact.follows = false;
+        contact.accepted = None;
         contact.end_ticket();
     }
 }
@@ -200,7 +201,8 @@ mod tests {
      {
         let settings = ReplicationSettings::new(ReplicaId::new(0));
         let timeout = settings.election_timeout;
-        let (ticks, is_ticking) = (Ticks::new(&settings), AtomicBool::new(false));
+        let ticks = Ticks::new(&settings);
+        let is_ticking = AtomicBool::new(false);
         let follow = ticks.follow(|on| is_ticking.store(on, Ordering::Relaxed));
         let lead = async {
             let wait = |milliseconds| sleep(Duration::from_millis(milliseconds));
@@ -225,7 +227,8 @@ mod tests {
      {
         let settings = ReplicationSettings::new(ReplicaId::new(0));
         let timeout = settings.election_timeout;
-        let (ticks, is_ticking) = (Ticks::new(&settings), AtomicBool::new(false));
+        let ticks = Ticks::new(&settings);
+        let is_ticking = AtomicBool::new(false);
         let of_term = |term| FollowerPosition {
             vote: Vote::new_committed(term, 1),
             matched: None,

@@ -52,7 +52,8 @@ mod tests {
         let id = |index| Some(raft_id(0, index));
         let unsent = UnsentEntries::default();
         let kept_from = || unsent.first_below(LogIndex::new(9)).get();
-        let (slow, _fast) = (unsent.position(id(2)), unsent.position(id(20)));
+        let slow = unsent.position(id(2));
+        let _fast = unsent.position(id(20));
         assert_eq!(kept_from(), 3);
         slow.advance(id(5));
         assert_eq!(kept_from(), 6);

@@ -182,7 +182,8 @@ fn encode(row: Row) -> Vec<u8> {
 }
 
 fn decode(mut bytes: &[u8]) -> Option<Row> {
-    let (term, candidate) = (bytes.try_get_u64().ok()?, bytes.try_get_u64().ok()?);
+    let term = bytes.try_get_u64().ok()?;
+    let candidate = bytes.try_get_u64().ok()?;
     let vote = match bytes.try_get_u8().ok()? {
         0 => Vote::new(term, candidate),
         1 => Vote::new_committed(term, candidate),
@@ -219,7 +220,8 @@ mod tests {
     fn a_vote_that_found_no_space_is_not_taken_for_saved() {
         let disk = segment_log::disk::SimulatedDisk::new(1);
         let votes = Votes::open(disk.mount()).unwrap();
-        let (old, new) = (Vote::new(4, 1), Vote::new_committed(5, 2));
+        let old = Vote::new(4, 1);
+        let new = Vote::new_committed(5, 2);
         votes.save(b"p", old, None).unwrap();
         disk.set_capacity(1);
         // What is reserved goes to others.

@@ -67,7 +67,8 @@ impl Append {
     pub(crate) fn decode(mut head: Bytes, records: Vec<Bytes>) -> Option<Self> {
         version(&mut head)?;
         let vote = get_vote(&mut head)?;
-        let (prev, committed) = (get_valid_id(&mut head)?, get_valid_id(&mut head)?);
+        let prev = get_valid_id(&mut head)?;
+        let committed = get_valid_id(&mut head)?;
         let count = usize::try_from(head.try_get_u32().ok()?).ok()?;
         if count != records.len() || head.len() != count.checked_mul(HEADER_BYTES)? {
             return None;
@@ -363,8 +364,9 @@ fn get_flag(bytes: &mut impl Buf) -> Option<bool> {
 /// For fuzzing: counts the message kinds that the bytes decode as, and asserts their round trips.
 #[cfg(feature = "testing")]
 pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
+    let append = Append::decode(Bytes::copy_from_slice(bytes), Vec::new());
     let again = [
-        Append::decode(Bytes::copy_from_slice(bytes), Vec::new()).map(|append| append.encode().0),
+        append.map(|append| append.encode()).map(|(head, _)| head),
         decode_appended(bytes).map(|appended| encode_appended(&appended)),
         decode_vote_request(bytes).map(|request| encode_vote_request(&request)),
         decode_vote_response(bytes).map(|response| encode_vote_response(&response)),

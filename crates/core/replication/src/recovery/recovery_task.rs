@@ -80,7 +80,8 @@ mod tests {
         let (begun, mut has_begun) = watch::channel(false);
         let (resume, resumed) = mpsc::channel::<()>();
         let order = Arc::new(Mutex::new(Vec::new()));
-        let (in_call, in_close) = (order.clone(), order.clone());
+        let in_call = order.clone();
+        let in_close = order.clone();
         let task = async move {
             let call = process::blocking(move || {
                 begun.send_replace(true);

@@ -50,7 +50,8 @@ impl SoleRounds {
             self.proposers.push_back(proposer);
             proposals.push(proposal);
         }
-        let (term, first) = (to_term(term)?, self.shared.log.ends().end_index);
+        let term = to_term(term)?;
+        let first = self.shared.log.ends().end_index;
         let end = first.plus(proposals.len() as u64);
         let indexes = || (first.get()..).map(LogIndex::new);
         let entries = proposals

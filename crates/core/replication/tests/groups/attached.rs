@@ -69,8 +69,10 @@ impl AttachedMachine for Claims {
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), String> {
         let mut next = || bytes.try_get_u64().map_err(|error| error.to_string());
-        (self.unclaimed, self.claimed, self.floor, self.log_start) =
-            (next()?, next()?, next()?, next()?);
+        self.unclaimed = next()?;
+        self.claimed = next()?;
+        self.floor = next()?;
+        self.log_start = next()?;
         self.padding = bytes.len() as u64;
         Ok(())
     }
@@ -297,7 +299,8 @@ async fn a_follower_without_a_free_byte_takes_commands_and_can_still_delete() {
     let cluster = Cluster::of_three_calm(LogSettings::default()).await;
     let leader = cluster.leader().await;
     let full = (leader + 1) % 3;
-    let (leader, follower) = (cluster.group(leader), cluster.group(full));
+    let leader = cluster.group(leader);
+    let follower = cluster.group(full);
     run(leader, b'f', 0).await;
     cluster.members[&full].disk.leave_free(0);
     cluster.process(full).replication.measure_headroom();

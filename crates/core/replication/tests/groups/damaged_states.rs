@@ -19,7 +19,10 @@ const ID: u16 = 7;
 const NAME: &str = "sum";
 
 /// A member's process and group, while they run.
-type Running = (Process, Option<StateGroup<Sum>>);
+struct Running {
+    process: Process,
+    group: Option<StateGroup<Sum>>,
+}
 
 /// Three replicas of a state group.
 struct States {
@@ -46,9 +49,12 @@ impl States {
     /// Opens the group of a replica, starting its process where it does not run.
     async fn open(&mut self, replica: usize) -> Result<(), OpenGroupError> {
         let id = ReplicaId::new(replica as u64);
-        let (process, group) = self.running[replica].get_or_insert_with(|| {
+        let Running { process, group } = self.running[replica].get_or_insert_with(|| {
             let disk = self.disks[replica].mount();
-            (Process::member(disk, id, self.network.of(id)), None)
+            Running {
+                process: Process::member(disk, id, self.network.of(id)),
+                group: None,
+            }
         });
         let start = GroupStart::Found((0..3).map(ReplicaId::new).collect());
         let opened = process
@@ -66,7 +72,7 @@ impl States {
         let others = (0..3).filter(move |other| *other != replica);
         let others = others.map(|other| ReplicaId::new(other as u64));
         let others: Vec<_> = others.collect();
-        let (process, _) = self.running[replica].as_ref().expect("runs");
+        let Running { process, .. } = self.running[replica].as_ref().expect("runs");
         let others = Arc::new(move || others.clone());
         process
             .replication
@@ -93,11 +99,11 @@ impl States {
     }
 
     fn group(&self, replica: usize) -> Option<&StateGroup<Sum>> {
-        self.running[replica].as_ref()?.1.as_ref()
+        self.running[replica].as_ref()?.group.as_ref()
     }
 
     async fn stop(&mut self, replica: usize) {
-        let (process, group) = self.running[replica].take().expect("runs");
+        let Running { process, group } = self.running[replica].take().expect("runs");
         drop(group);
         process.stop().await;
     }
@@ -245,7 +251,7 @@ async fn a_state_replica_that_lost_its_append_journal_in_a_power_cut_waits_for_a
     let OpenGroupError::InDoubt { since, .. } = error else {
         panic!("{error}");
     };
-    let (process, _) = states.running[2].as_ref().expect("runs");
+    let Running { process, .. } = states.running[2].as_ref().expect("runs");
     let mut freed = process.replication.freed();
     let others = Arc::new(|| vec![ReplicaId::new(0), ReplicaId::new(1)]);
     (process.replication).readmit_state_group(ID, NAME, others, since);

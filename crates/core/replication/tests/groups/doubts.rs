@@ -126,7 +126,8 @@ async fn a_replica_that_forgot_does_not_help_a_lagging_one_to_lead() {
     cluster.caught_up(end).await;
     cluster.same_logs().await;
     // A later replica of this partition must not pass for a readmitted one.
-    let (replication, partition) = (&cluster.process(1).replication, PartitionIndex::new(0));
+    let replication = &cluster.process(1).replication;
+    let partition = PartitionIndex::new(0);
     assert!(replication.was_readmitted(TOPIC, partition));
     let removed = replication.remove_log_group(TOPIC, partition);
     removed.await.unwrap();
@@ -373,7 +374,8 @@ async fn a_hibernating_leader_readmits_a_replica_only_with_its_quorum() {
         let end = cluster.acknowledge(10).await;
         cluster.caught_up(end).await;
         let leader = cluster.leader().await;
-        let (doubted, third) = ((leader + 1) % 3, (leader + 2) % 3);
+        let doubted = (leader + 1) % 3;
+        let third = (leader + 2) % 3;
         cluster.crash(doubted).await;
         all_hibernate(&cluster).await;
         if is_cut_off {

@@ -81,10 +81,8 @@ async fn a_leader_whose_sync_fails_under_load_hands_over_all_the_same() {
     );
     let acknowledged = before.iter().chain(&behind);
     let acknowledged = acknowledged.filter(|proposed| proposed.is_acknowledged());
-    let (acknowledged, stored) = (
-        acknowledged.count(),
-        read_all(cluster.group(next), Offset::ZERO),
-    );
+    let acknowledged = acknowledged.count();
+    let stored = read_all(cluster.group(next), Offset::ZERO);
     assert!(
         stored.len() > acknowledged,
         "{acknowledged} of {}",

@@ -50,7 +50,8 @@ async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current
             request.head.clear();
         }
     });
-    let (led, lagging) = (cluster.group(leader), cluster.group(follower));
+    let led = cluster.group(leader);
+    let lagging = cluster.group(follower);
     set_log_start(led, 1).await;
     led.await_followers(&[ReplicaId::new(follower)]).await;
     assert!(lagging.hears_leader() && !lagging.is_current_follower());
@@ -80,7 +81,8 @@ async fn a_follower_that_is_cut_off_with_its_leader_is_not_current_after_the_nex
         cluster.network.cut_silently(old, other);
         cluster.network.cut_silently(follower, other);
     }
-    let (led, stale) = (cluster.successor_of(old).await, cluster.group(follower));
+    let led = cluster.successor_of(old).await;
+    let stale = cluster.group(follower);
     let led = cluster.group(led);
     set_log_start(led, 1).await;
     led.await_followers(&[ReplicaId::new(follower)]).await;

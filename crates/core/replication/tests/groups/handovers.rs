@@ -13,7 +13,8 @@ async fn a_failed_transfer_is_reported_on_a_full_disk_and_the_group_resumes_with
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
-    let (disk, group) = (&cluster.members[&leader].disk, cluster.group(leader));
+    let disk = &cluster.members[&leader].disk;
+    let group = cluster.group(leader);
     // No replica can take over.
     cluster.network.alter(|_, _, request| {
         use RequestKind::{PreVote, TransferLeader, Vote};

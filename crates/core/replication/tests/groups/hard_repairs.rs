@@ -218,7 +218,8 @@ async fn a_bad_sector_under_a_leader_harms_neither_followers_nor_readers_and_is_
     let (bad, _) = all[all.len() / 2].clone();
     disk.fail_reads(&bad, 0..4096).unwrap();
     // The read error names the file; earlier records stay readable.
-    let (mut next, end) = (Offset::ZERO, Offset::new(81));
+    let mut next = Offset::ZERO;
+    let end = Offset::new(81);
     let error = loop {
         assert!(next < end, "the bad sector was read");
         match cluster.group(leader).read(next, 1_000) {

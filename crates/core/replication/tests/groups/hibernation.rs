@@ -134,7 +134,8 @@ async fn a_killed_leader_is_succeeded_and_catches_up_with_a_group_that_hibernate
 #[tokio::test]
 async fn a_follower_that_restarts_is_in_sync_again_without_waking_the_leader() {
     let (mut cluster, leader) = hibernating(3).await;
-    let (follower, seen) = ((leader + 1) % 3, record_requests(&cluster));
+    let follower = (leader + 1) % 3;
+    let seen = record_requests(&cluster);
     cluster.crash(follower).await;
     until(|| cluster.group(leader).status().in_sync.len() == 2).await;
     cluster.start(follower).await;
@@ -256,7 +257,8 @@ async fn a_hibernating_leader_whose_disk_fails_hands_over() {
 #[tokio::test]
 async fn a_hibernating_follower_is_current_while_it_gets_pulses() {
     let (cluster, leader) = hibernating(3).await;
-    let (follower, seen) = ((leader + 1) % 3, record_requests(&cluster));
+    let follower = (leader + 1) % 3;
+    let seen = record_requests(&cluster);
     // Longer than the lease.
     until(|| seen.lock().len() > 150).await;
     assert!(cluster.group(follower).is_current_follower());

@@ -68,7 +68,8 @@ async fn a_hibernating_group_serves_and_resumes_its_term_without_an_entry_of_its
 /// Produces bursts with pauses near the hibernation delay. Returns how many bursts found the group hibernating.
 async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
     let mut chance = Chance(seed * 1_000 + producer);
-    let (mut sequence, mut hibernates) = (0, 0);
+    let mut sequence = 0;
+    let mut hibernates = 0;
     for round in 0..150 {
         tokio::time::sleep(Duration::from_micros(chance.below(6_000))).await;
         // On a busy machine the pauses may all be too short.
@@ -299,7 +300,8 @@ async fn a_hibernating_group_trims_its_log_and_hibernates_again() {
     }
     let segments = group.log().segments().len();
     until(|| group.hibernates()).await;
-    let (to, never) = (Offset::new(31), Timestamp::from_millis(0));
+    let to = Offset::new(31);
+    let never = Timestamp::from_millis(0);
     assert_eq!(group.set_log_start(to, never).await, Ok(to));
     until(|| group.log().segments().len() < segments).await;
     assert!(group.log().ends().first_offset > Offset::ZERO);

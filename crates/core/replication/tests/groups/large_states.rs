@@ -145,7 +145,8 @@ async fn a_late_replica_decodes_one_large_snapshot_at_a_time() {
         let process = Process::member(disks[replica].mount(), id, network.of(id));
         let mut groups = Vec::new();
         for (number, name) in GROUPS {
-            let (state, start) = (SlowState::default(), GroupStart::Found(voters.clone()));
+            let state = SlowState::default();
+            let start = GroupStart::Found(voters.clone());
             let opened = (process.replication).open_state_group(number, name, state, start);
             groups.push(opened.await.unwrap());
         }

@@ -32,7 +32,8 @@ async fn a_replica_with_entries_of_a_leader_and_without_its_vote_does_not_open()
 
 #[tokio::test]
 async fn a_sole_voter_whose_vote_is_older_than_its_log_serves_in_a_new_term() {
-    let (disk, settings) = (SimulatedDisk::new(1), LogSettings::default());
+    let disk = SimulatedDisk::new(1);
+    let settings = LogSettings::default();
     let process = Process::start(disk.mount());
     let term = process.serve(&settings).await.status().term;
     process.stop().await;

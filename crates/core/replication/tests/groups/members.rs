@@ -129,7 +129,8 @@ async fn a_replica_added_again_to_a_group_that_it_had_left_does_not_act_on_its_o
     cluster.start_wiped(2).await;
     // It gets the first entries, and then nothing more.
     let [is_closed, is_open] = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
-    let (closes, opens) = (is_closed.clone(), is_open.clone());
+    let closes = is_closed.clone();
+    let opens = is_open.clone();
     let passed = AtomicUsize::new(0);
     cluster.network.alter(move |_, to, request| {
         if to != ReplicaId::new(2) || opens.load(Ordering::Relaxed) {

@@ -15,8 +15,12 @@ use tokio::sync::{Semaphore, oneshot};
 
 type Alter = Arc<dyn Fn(ReplicaId, ReplicaId, &mut PeerRequest) + Send + Sync>;
 
-/// A registration's number and inbox.
-type Registered = (u64, Arc<dyn GroupInbox>);
+#[derive(Clone)]
+struct Registered {
+    /// Distinguishes this registration from later ones of the same group.
+    number: u64,
+    inbox: Arc<dyn GroupInbox>,
+}
 
 /// A slow replica's delay per append: longer than scheduling noise, yet short enough to drain the appends in flight
 /// within `PATIENCE`.
@@ -48,13 +52,15 @@ impl Network {
 
     /// Cuts the link in both directions.
     pub fn cut(&self, one: u64, other: u64) {
-        let (one, other) = (ReplicaId::new(one), ReplicaId::new(other));
+        let one = ReplicaId::new(one);
+        let other = ReplicaId::new(other);
         self.cuts.lock().extend([(one, other), (other, one)]);
     }
 
     /// Loses the requests in both directions, without an error for their senders.
     pub fn cut_silently(&self, one: u64, other: u64) {
-        let (one, other) = (ReplicaId::new(one), ReplicaId::new(other));
+        let one = ReplicaId::new(one);
+        let other = ReplicaId::new(other);
         self.black_holes.lock().extend([(one, other), (other, one)]);
     }
 
@@ -136,7 +142,7 @@ impl Peers for ReplicaEndpoint {
         }
         let group = request.group;
         let inbox = self.network.inboxes.lock().get(&(to, group)).cloned();
-        let Some((_, inbox)) = inbox else {
+        let Some(Registered { inbox, .. }) = inbox else {
             return std::future::ready(Err(PeerCallError::NoSuchGroup { to, group })).boxed();
         };
         let (sender, receiver) = oneshot::channel();
@@ -197,11 +203,15 @@ impl Peers for ReplicaEndpoint {
             *registrations
         };
         let key = (self.replica, group);
-        self.network.inboxes.lock().insert(key, (number, inbox));
+        let registered = Registered { number, inbox };
+        self.network.inboxes.lock().insert(key, registered);
         let network = self.network.clone();
         Registration::new(move || {
             let mut inboxes = network.inboxes.lock();
-            if inboxes.get(&key).is_some_and(|(known, _)| *known == number) {
+            if inboxes
+                .get(&key)
+                .is_some_and(|known| known.number == number)
+            {
                 inboxes.remove(&key);
             }
         })

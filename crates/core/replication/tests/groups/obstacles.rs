@@ -351,7 +351,8 @@ async fn a_snapshot_that_advances_while_a_purge_waits_is_purged_too() {
     // Raft wakes with the first snapshot, so it begins to purge before it has built that one.
     disk.refuse(Some("start"));
     for offset in [1, 2].map(Offset::new) {
-        let (before, term) = (log.read_snapshot().unwrap(), group.status().term);
+        let before = log.read_snapshot().unwrap();
+        let term = group.status().term;
         let mut writer = log.settled_or_empty().writer().unwrap();
         let settled = writer.commit(SettledEnd { offset, term }, Timestamp::from_millis(0));
         settled.unwrap();

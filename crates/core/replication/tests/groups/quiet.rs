@@ -21,7 +21,8 @@ async fn quiet(rests: bool) -> (Cluster, u64, SeenRequests) {
         settings.hibernate_after = Duration::from_secs(3600);
     })
     .await;
-    let (leader, seen) = (cluster.leader().await, SeenRequests::default());
+    let leader = cluster.leader().await;
+    let seen = SeenRequests::default();
     record(&cluster, leader, &seen, rests);
     cluster.produce(stamped(5, 0, 0, 1)).await;
     cluster.caught_up(1).await;
@@ -114,7 +115,8 @@ async fn repeated_heartbeats_and_pulses_keep_a_follower_from_voting() {
 #[tokio::test]
 async fn a_resting_group_serves_and_takes_batches_in_order_without_a_heartbeat() {
     let (cluster, leader, seen) = quiet(true).await;
-    let (group, term) = (cluster.group(leader), cluster.group(leader).status().term);
+    let group = cluster.group(leader);
+    let term = cluster.group(leader).status().term;
     assert!(group.runs_raft() && group.is_confirmed());
     assert_eq!(group.status().in_sync.len(), 3);
     assert!(cluster.group((leader + 1) % 3).is_current_follower());
@@ -139,7 +141,8 @@ async fn the_end_of_a_rest_neither_confirms_a_read_nor_extends_the_lease() {
     cluster.cut_off(old);
     let cut = std::time::Instant::now();
     assert!(cluster.group(old).latest().await.is_err());
-    let (since_cut, followers) = (Some(cut.elapsed()), cluster.group(old).followers());
+    let since_cut = Some(cut.elapsed());
+    let followers = cluster.group(old).followers();
     assert!(followers.iter().all(|it| it.silent_for >= since_cut));
     cluster.successor_of(old).await;
     assert!(!cluster.group(old).is_confirmed());
@@ -149,7 +152,8 @@ async fn the_end_of_a_rest_neither_confirms_a_read_nor_extends_the_lease() {
 #[tokio::test]
 async fn a_resting_leader_hands_over_and_its_heir_outlives_a_followers_restart() {
     let (mut cluster, old, seen) = quiet(true).await;
-    let (follower, heir) = ((old + 1) % 3, (old + 2) % 3);
+    let follower = (old + 1) % 3;
+    let heir = (old + 2) % 3;
     cluster.hand_over(heir).await;
     only_pulses(&seen).await;
     let term = cluster.group(heir).status().term;

@@ -90,8 +90,10 @@ async fn pre_vote_keeps_a_returning_replica_from_unseating_the_leader() {
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
     let deaf = (leader + 1) % 3;
-    let (asked, voted) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-    let (asks, votes) = (asked.clone(), voted.clone());
+    let asked = Arc::new(AtomicUsize::new(0));
+    let voted = Arc::new(AtomicUsize::new(0));
+    let asks = asked.clone();
+    let votes = voted.clone();
     cluster.network.alter(move |from, _, request| {
         let counter = match request.kind {
             RequestKind::PreVote if from.get() == deaf => &asks,

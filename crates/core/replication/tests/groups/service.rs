@@ -14,11 +14,21 @@ use crate::network::Network;
 
 /// Keeps requests until the test answers them.
 #[derive(Default)]
-struct Parked(Mutex<Vec<(ReplicaId, ServiceMessage, ServiceReply)>>);
+struct Parked(Mutex<Vec<ParkedRequest>>);
+
+struct ParkedRequest {
+    sender: ReplicaId,
+    request: ServiceMessage,
+    reply: ServiceReply,
+}
 
 impl PeerService for Parked {
     fn request(&self, from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        self.0.lock().push((from, request, reply));
+        self.0.lock().push(ParkedRequest {
+            sender: from,
+            request,
+            reply,
+        });
     }
 }
 
@@ -30,10 +40,8 @@ fn message(number: u8) -> ServiceMessage {
 }
 
 async fn check_service(caller: &Process, server: &Process) {
-    let (from, to) = (
-        caller.replication.settings().replica,
-        server.replication.settings().replica,
-    );
+    let from = caller.replication.settings().replica;
+    let to = server.replication.settings().replica;
     let call = |number, timeout| {
         caller
             .replication
@@ -47,7 +55,11 @@ async fn check_service(caller: &Process, server: &Process) {
         replies.push(called.await.unwrap());
     }
     for (number, replied) in (0..10).rev().zip(replies) {
-        let (sender, request, reply) = parked.0.lock().pop().unwrap();
+        let ParkedRequest {
+            sender,
+            request,
+            reply,
+        } = parked.0.lock().pop().unwrap();
         assert_eq!((sender, request), (from, message(number)), "in call order");
         reply.send(message(100 + number));
         assert_eq!(replied.await, Ok(message(100 + number)));

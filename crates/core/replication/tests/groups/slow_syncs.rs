@@ -144,10 +144,14 @@ impl DiskFile for StallingFile {
     }
 }
 
-async fn start() -> (
-    Arc<Network>,
-    BTreeMap<ReplicaId, (Process, Arc<Stall>, LogGroup)>,
-) {
+/// A replica whose disk the test can stall.
+struct StallingMember {
+    process: Process,
+    stall: Arc<Stall>,
+    group: LogGroup,
+}
+
+async fn start() -> (Arc<Network>, BTreeMap<ReplicaId, StallingMember>) {
     let network = Arc::new(Network::default());
     let founders = [0, 1, 2].map(ReplicaId::new);
     let mut members = BTreeMap::new();
@@ -160,7 +164,14 @@ async fn start() -> (
         let process = Process::member_with(Arc::new(disk), replica, network.of(replica), calm);
         let start = GroupStart::Found(founders.to_vec());
         let group = process.open_as(&small_segments(), start).await.unwrap();
-        members.insert(replica, (process, stall, group));
+        members.insert(
+            replica,
+            StallingMember {
+                process,
+                stall,
+                group,
+            },
+        );
     }
     (network, members)
 }
@@ -171,13 +182,9 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     const STALL: Duration = Duration::from_secs(3);
 
     let (network, members) = start().await;
-    let serving = || {
-        members
-            .iter()
-            .find(|(_, (_, _, group))| group.status().serves)
-    };
+    let serving = || members.iter().find(|(_, it)| it.group.status().serves);
     until(|| serving().is_some()).await;
-    let (leader, (_, _, group)) = serving().unwrap();
+    let (leader, StallingMember { group, .. }) = serving().unwrap();
     append(group, batch("before", 1)).await;
     until(|| group.followers().iter().all(|follower| follower.is_in_sync)).await;
     let term = group.status().term;
@@ -190,7 +197,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
         }
     });
     let followers = members.iter().filter(|(replica, _)| *replica != leader);
-    let stalls: Vec<_> = followers.map(|(_, (_, stall, _))| stall).collect();
+    let stalls: Vec<_> = followers.map(|(_, it)| &it.stall).collect();
     stalls.iter().for_each(|stall| stall.set(true));
     let (answers, sink) = Answers::with_sink();
     group.propose(batch("held up", 1), &sink, 0).await.unwrap();
@@ -202,7 +209,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     assert!(
         members
             .values()
-            .all(|(_, _, it)| it.serves() || it.is_current_follower())
+            .all(|it| it.group.serves() || it.group.is_current_follower())
     );
     assert_eq!((answers.get(0), answers.get(1)), (None, None));
     // A snapshot neither overtakes those entries nor waits for them.
@@ -225,7 +232,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
         assert!(is_appended, "{outcome:?}");
     }
     assert_eq!(group.status().term, term);
-    for (_, (process, _, group)) in members {
+    for StallingMember { process, group, .. } in members.into_values() {
         drop(group);
         process.stop().await;
     }
@@ -234,9 +241,9 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
 #[tokio::test]
 async fn a_follower_that_is_saving_a_vote_repeats_no_answer_to_its_leader() {
     let (network, members) = start().await;
-    let serving = || members.iter().find(|(_, (_, _, group))| group.serves());
+    let serving = || members.iter().find(|(_, it)| it.group.serves());
     until(|| serving().is_some()).await;
-    let (leader, (_, _, group)) = serving().unwrap();
+    let (leader, StallingMember { group, .. }) = serving().unwrap();
     let heir = ReplicaId::new((leader.get() + 1) % 3);
     let seen = Arc::new(Mutex::new(Vec::new()));
     let noted = seen.clone();
@@ -259,7 +266,7 @@ async fn a_follower_that_is_saving_a_vote_repeats_no_answer_to_its_leader() {
             .is_some()
     };
     until(is_repeated).await;
-    let stall = &members[&heir].1;
+    let stall = &members[&heir].stall;
     stall.set(true);
     let probe = async {
         until(|| *stall.has_held.lock()).await;
@@ -267,8 +274,9 @@ async fn a_follower_that_is_saving_a_vote_repeats_no_answer_to_its_leader() {
         stall.set(false);
         was_repeated
     };
-    assert!(!tokio::join!(group.transfer_leadership(heir), probe).1);
-    for (_, (process, _, group)) in members {
+    let (_, was_repeated) = tokio::join!(group.transfer_leadership(heir), probe);
+    assert!(!was_repeated);
+    for StallingMember { process, group, .. } in members.into_values() {
         drop(group);
         process.stop().await;
     }

@@ -72,7 +72,8 @@ async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
 /// Keeps eight batches in flight, so that the group is never idle. Returns how many it has written.
 async fn write_until(group: LogGroup, is_over: Arc<AtomicBool>) -> u64 {
     let (answers, sink) = Answers::with_sink();
-    let (mut sent, mut written) = (0, 0);
+    let mut sent = 0;
+    let mut written = 0;
     loop {
         while sent < written + 8 && !is_over.load(Ordering::Relaxed) {
             group
@@ -206,7 +207,8 @@ async fn the_vote_request_of_a_removed_replica_is_refused_without_raft() {
 async fn a_lone_batch_from_another_core_does_not_need_the_home_core() {
     let process = Process::start(SimulatedDisk::new(1).mount());
     let group = process.serve(&LogSettings::default()).await;
-    let (partition, settings) = (PartitionIndex::new(1), LogSettings::default());
+    let partition = PartitionIndex::new(1);
+    let settings = LogSettings::default();
     let other = (process.replication).open_log_group(TOPIC, partition, settings, alone(), 1);
     let other = other.await.unwrap();
     until(|| !group.runs_raft() && !other.runs_raft()).await;

@@ -46,8 +46,10 @@ async fn a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
 #[tokio::test]
 async fn a_split_vote_is_repeated_before_the_stretched_timeout() {
     let (cluster, groups) = stretched(true).await;
-    let (pre_votes, votes) = (Arc::new(Mutex::new(0)), Arc::new(Mutex::new(Vec::new())));
-    let (count, candidates) = (pre_votes.clone(), votes.clone());
+    let pre_votes = Arc::new(Mutex::new(0));
+    let votes = Arc::new(Mutex::new(Vec::new()));
+    let count = pre_votes.clone();
+    let candidates = votes.clone();
     cluster.network.alter(move |from, _, request| {
         if !matches!(request.group, GroupId::Log { partition, .. } if partition == PARTITION) {
             return;

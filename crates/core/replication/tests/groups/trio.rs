@@ -107,7 +107,8 @@ impl Cluster {
             process: None,
             group: None,
         });
-        let (disk, peers) = (member.disk.mount(), self.network.of(id));
+        let disk = member.disk.mount();
+        let peers = self.network.of(id);
         member.process = Some(Process::member_with(disk, id, peers, self.change));
         self.reopen(replica).await
     }

@@ -111,7 +111,8 @@ async fn a_sole_writer_takes_over_a_heartbeat_after_the_last_use_however_long_th
             topic: TopicId::from_bytes([1; 16]),
             partition: PartitionIndex::new(0),
         };
-        let (home, disk) = (Handle::current(), SimulatedDisk::new(1).mount());
+        let home = Handle::current();
+        let disk = SimulatedDisk::new(1).mount();
         let (_directory, group) = open_as(id, &home, disk, LogSettings::default()).await;
         assert!(group.serving().await.serves);
         for seconds in 1..8 {

@@ -221,7 +221,8 @@ fn golden_bytes_read_back_and_no_cut_of_them_does() {
     partition.mark(1, 0, Some(5));
     partition.write((2, 0, 0), Some(6));
     partition.offer((3, 0, 0), true, None);
-    let (mut plain, mut bytes) = (BytesMut::new(), BytesMut::new());
+    let mut plain = BytesMut::new();
+    let mut bytes = BytesMut::new();
     partition.producers.encode(&mut plain);
     partition.producers.encode_transactions(&mut bytes);
     let numbers = [1, -1, 5, 0, 2, 1, -1, -1].map(i64::to_be_bytes).concat();

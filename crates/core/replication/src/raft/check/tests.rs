@@ -157,24 +157,28 @@ fn more_entries_or_bytes_than_an_append_may_hold_are_refused() {
 }
 
 /// A log with these terms, committed up to an index.
-struct Terms(Vec<u64>, Option<u64>);
+struct Terms {
+    terms: Vec<u64>,
+    committed: Option<u64>,
+}
 
 impl LocalLog for Terms {
     fn term_at(&self, index: LogIndex) -> Option<Term> {
-        let term = self.0.get(index.get() as usize)?;
+        let term = self.terms.get(index.get() as usize)?;
         Term::new(*term)
     }
 
     fn committed(&self) -> Option<RaftLogId> {
-        let index = self.1?;
-        Some(id(self.0[index as usize], index))
+        let index = self.committed?;
+        Some(id(self.terms[index as usize], index))
     }
 }
 
 fn junction_with(terms: &[u64], committed: Option<u64>) -> Result<Junction, AppendRefusal> {
     let append = append(sound());
     let entries = entries(&append, LEADER).unwrap();
-    junction(&append, &entries, &Terms(terms.to_vec(), committed))
+    let terms = terms.to_vec();
+    junction(&append, &entries, &Terms { terms, committed })
 }
 
 #[test]

@@ -40,7 +40,8 @@ async fn who_is_far_behind_is_held_back_and_who_lacks_but_the_newest_segment_is_
     let old = store.shared.log.segments().into_iter();
     let old = old.filter(|segment| segment.base_index.get() < newest);
     let bytes: u64 = old.map(|segment| segment.bytes).sum();
-    let (took, least) = (began.elapsed(), bytes / BYTES_PER_SECOND);
+    let took = began.elapsed();
+    let least = bytes / BYTES_PER_SECOND;
     assert!(least >= 3, "{bytes}");
     // A little may be read at once after a rest.
     assert!(

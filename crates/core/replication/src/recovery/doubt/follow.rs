@@ -64,7 +64,8 @@ impl LogCopier {
                 .extend_to(end)
                 .await?;
         }
-        let (log, leaders) = (self.log.clone(), summary.clone());
+        let log = self.log.clone();
+        let leaders = summary.clone();
         let cut = blocking(move || cut_to_common(&log, &leaders)).await;
         cut.map_err(|error| error.to_string())?;
         self.copy(of, summary).await
@@ -200,7 +201,8 @@ fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
     };
     let mut end = ends.end_index.min(summary.end);
     while let Some(last) = end.previous().filter(|last| *last >= ends.first_index) {
-        let (here, there) = (log.term_at(last), summary.term_at(last));
+        let here = log.term_at(last);
+        let there = summary.term_at(last);
         if here.is_some() && here == there {
             return behind(Some(last));
         }

@@ -21,11 +21,18 @@ use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its replica is in doubt.
 pub(crate) struct DoubtTask {
-    /// The run of the data directory in which the doubt arose, and what blocks readmission.
-    state: Mutex<(u64, String)>,
+    status: Mutex<ReadmissionStatus>,
     /// Loss is accepted for doubts that arose up to this run.
     accepted: watch::Sender<u64>,
     task: RecoveryTask,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct ReadmissionStatus {
+    /// The run of the data directory in which the doubt arose.
+    since: u64,
+    /// What blocks readmission.
+    state: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +46,10 @@ pub(crate) enum DoubtEnded {
 impl DoubtTask {
     pub(crate) fn new(since: u64, accepted: u64) -> Arc<Self> {
         Arc::new(Self {
-            state: Mutex::new((since, "its log is being checked".to_owned())),
+            status: Mutex::new(ReadmissionStatus {
+                since,
+                state: "its log is being checked".to_owned(),
+            }),
             accepted: watch::Sender::new(accepted),
             task: RecoveryTask::new("a wait for readmission"),
         })
@@ -53,7 +63,8 @@ impl DoubtTask {
     ) {
         let this = self.clone();
         let home = what.home.clone();
-        let (directory, path) = (what.context.directory.clone(), what.path.clone());
+        let directory = what.context.directory.clone();
+        let path = what.path.clone();
         let waiting = async move { this.run(what).await };
         // A reply to a peer, or a thread of the directory, may still hold the log that the group is about to open.
         let close = move || directory.release_log(&path);
@@ -63,7 +74,8 @@ impl DoubtTask {
     async fn run(&self, what: RecoveringReplica) -> DoubtEnded {
         let mut accepted = self.accepted.subscribe();
         let (log, since) = loop {
-            let (directory, path) = (what.context.directory.clone(), what.path.clone());
+            let directory = what.context.directory.clone();
+            let path = what.path.clone();
             // Copied entries must be synced.
             let settings = LogSettings {
                 durability: Durability::Fsync,
@@ -151,8 +163,11 @@ impl DoubtTask {
     }
 
     fn report(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
-        let mut known = self.state.lock();
-        let now = (since.unwrap_or(known.0), state.clone());
+        let mut known = self.status.lock();
+        let now = ReadmissionStatus {
+            since: since.unwrap_or(known.since),
+            state: state.clone(),
+        };
         if mem::replace(&mut *known, now) != *known {
             tracing::warn!(log = %what.path.display(), %state, "the replica is in doubt and waits");
         }
@@ -166,7 +181,9 @@ async fn end_doubt(
     log: &Log,
     next: impl FnOnce(Vote) -> Vote + Send + 'static,
 ) -> Result<(), String> {
-    let (votes, key, log) = (what.context.votes.clone(), what.key.clone(), log.clone());
+    let votes = what.context.votes.clone();
+    let key = what.key.clone();
+    let log = log.clone();
     let ended = blocking(move || {
         log.sync().map_err(std::io::Error::other)?;
         let kept = votes.read(&key)?;
@@ -185,7 +202,7 @@ impl GroupOccupant for DoubtTask {
     }
 
     fn recovering(&self) -> Option<OpenGroupError> {
-        let (since, state) = self.state.lock().clone();
+        let ReadmissionStatus { since, state } = self.status.lock().clone();
         Some(OpenGroupError::InDoubt { since, state })
     }
 

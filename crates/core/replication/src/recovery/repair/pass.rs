@@ -72,7 +72,8 @@ impl RepairPass {
     /// this replica's vote. A snapshot holds only committed state, whichever replica stored it.
     async fn take_any_snapshot(&self, missing: Option<LogIndex>) -> Result<bool, String> {
         let wanted = self.with(move |repair| {
-            let (is_lost, first) = (repair.lost_snapshot().is_some(), repair.first_index());
+            let is_lost = repair.lost_snapshot().is_some();
+            let first = repair.first_index();
             // A lost term table must come from the leader.
             let missing = missing.filter(|_| repair.lost_terms().is_none());
             match (is_lost, missing) {
@@ -204,7 +205,8 @@ impl RepairPass {
     /// If the tail is unreadable, requires the log to be copied up to the leader's log end, and raises the vote to the
     /// leader's term, as if the leader had sent those entries. Returns false if the tail is readable.
     async fn reach(&self, leader: ReplicaId, summary: &ReplicaLogSummary) -> Result<bool, String> {
-        let (votes, end) = (self.votes.clone(), summary.end);
+        let votes = self.votes.clone();
+        let end = summary.end;
         let Some((term, _)) = summary.rank() else {
             return Ok(false);
         };
@@ -227,7 +229,8 @@ impl RepairPass {
         summary: &ReplicaLogSummary,
         missing: Option<&MissingRange>,
     ) -> Result<bool, String> {
-        let (snapshot, summary) = (&summary.snapshot, summary.clone());
+        let snapshot = &summary.snapshot;
+        let summary = summary.clone();
         let missing = missing.map(|range| range.first);
         let followed = self.with(move |repair| follow(repair, &summary, missing));
         match (

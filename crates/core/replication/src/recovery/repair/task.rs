@@ -54,8 +54,10 @@ impl RepairTask {
     async fn run(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
         let log = what.path.clone();
         loop {
-            let (directory, path) = (what.context.directory.clone(), what.path.clone());
-            let (settings, suspects) = (what.settings.clone(), suspects.clone());
+            let directory = what.context.directory.clone();
+            let path = what.path.clone();
+            let settings = what.settings.clone();
+            let suspects = suspects.clone();
             let repair = self.repair.clone();
             let open = move || {
                 let opened = directory.open_for_repair(&path, settings, &suspects)?;

@@ -21,7 +21,8 @@ async fn once_a_doubt_has_ended_nothing_passes_for_committed_that_was_so_before(
 #[tokio::test]
 async fn a_handle_that_outlives_the_task_does_not_keep_the_group_from_opening_the_log() {
     let what = replica();
-    let (directory, path) = (what.context.directory.clone(), what.path.clone());
+    let directory = what.context.directory.clone();
+    let path = what.path.clone();
     let _outliving = directory.open_log(&path, LogSettings::default()).unwrap();
     let task = DoubtTask::new(1, 0);
     task.begin(what, drop);
@@ -44,7 +45,8 @@ fn replica() -> RecoveringReplica {
 /// Readmits the replica under a leader of this term, or accepts the loss if there is none.
 async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
     let what = replica();
-    let (votes, directory) = (what.context.votes.clone(), what.context.directory.clone());
+    let votes = what.context.votes.clone();
+    let directory = what.context.directory.clone();
     let key = what.key.clone();
     let vote = Vote::new_committed(3, 1);
     votes.save(&key, vote, Some(raft_id(3, 77))).unwrap();
