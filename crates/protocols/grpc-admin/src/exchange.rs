@@ -12,7 +12,7 @@ use std::sync::Arc;
 use broker::Broker;
 use grpc_api::access::GrpcCaller;
 use grpc_api::forward::Forwarder;
-use grpc_api::{failure, served};
+use grpc_api::served;
 use queue_service::{QueueService, TopologyChange};
 use rpc::v1;
 use rpc::v1::exchange_server::Exchange;
@@ -43,7 +43,7 @@ impl ExchangeService {
         let outcome = self.queues.change_topology(change).await;
         let is_changed = outcome.map(|outcome| outcome.is_changed);
         let pending = pending.unless(matches!(is_changed, Ok(false)));
-        pending.finish_with(is_changed.map_err(failure::queue))
+        pending.finish_with(is_changed.map_err(rpc_errors::queue))
     }
 }
 

@@ -17,7 +17,7 @@ use grpc_api::access::GrpcCaller;
 use grpc_api::forward::Forwarder;
 use grpc_api::meters::Meter;
 use grpc_api::numbers::broker_id;
-use grpc_api::{failure, served};
+use grpc_api::served;
 use model::Clock;
 use model::access::UserName;
 use rpc::v1::security_server::Security;
@@ -95,11 +95,11 @@ served! {
 
 pub(crate) fn not_changed(error: AccessChangeError) -> v1::Error {
     match &error {
-        AccessChangeError::Refused(refusal) => failure::access(refusal),
+        AccessChangeError::Refused(refusal) => rpc_errors::access(refusal),
         AccessChangeError::CannotClose { .. } => {
             v1::Error::new(Reason::ClusterKeyNeeded, error.to_string())
         }
-        AccessChangeError::Change(error) => failure::change(error),
+        AccessChangeError::Change(error) => rpc_errors::change(error),
     }
 }
 

@@ -12,7 +12,7 @@ use broker::{Broker, TopicDetails};
 use grpc_api::access::GrpcCaller;
 use grpc_api::deadline::Deadline;
 use grpc_api::forward::{Forwarder, LeaderHints};
-use grpc_api::{failure, page, served};
+use grpc_api::{page, served};
 use model::TopicName;
 use model::access::{Operation, Resource};
 use rpc::v1;
@@ -61,7 +61,7 @@ impl TopicService {
         let change = caller.begin_change(format!("created topic `{}`", wanted.name));
         let change = change.unless(wanted.validate_only);
         let created = self.broker.create_topic(wanted).await;
-        let created = change.finish_with(created.map_err(|error| failure::change(&error)))?;
+        let created = change.finish_with(created.map_err(|error| rpc_errors::change(&error)))?;
         Ok(v1::CreateTopicResponse {
             topic: Some(visible(caller, created.topic)),
             warning: created
@@ -81,7 +81,7 @@ impl TopicService {
         let topic = self
             .broker
             .topic(&name)
-            .map_err(|error| failure::change(&error))?;
+            .map_err(|error| rpc_errors::change(&error))?;
         let mut topic = visible(caller, topic);
         self.complete_statistics(caller, std::slice::from_mut(&mut topic), deadline)
             .await;
@@ -139,7 +139,7 @@ impl TopicService {
             .broker
             .update_topic(&name, set, remove, request.validate_only)
             .await;
-        let updated = updated.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let updated = updated.map_err(|error| rpc_errors::change(&error).in_topic(name.as_str()));
         let mut topic = visible(caller, change.finish_with(updated)?);
         // AlterConfigs does not imply Describe.
         if !caller.may_describe(name.as_str()) {
@@ -157,7 +157,7 @@ impl TopicService {
         caller.charge_topic_change(self.broker.partition_count(&name).unwrap_or(0))?;
         let change = caller.begin_change(format!("deleted topic `{name}`"));
         let deleted = self.broker.delete_topic(&name).await;
-        let deleted = deleted.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let deleted = deleted.map_err(|error| rpc_errors::change(&error).in_topic(name.as_str()));
         let id = change.finish_with(deleted)?;
         Ok(v1::DeleteTopicResponse { id: id.to_string() })
     }
@@ -173,7 +173,7 @@ impl TopicService {
         caller.charge_topic_change(total.saturating_sub(before))?;
         let change = caller.begin_change(format!("grew topic `{name}` to {total} partitions"));
         let grown = self.broker.create_partitions(&name, total, None).await;
-        let grown = grown.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let grown = grown.map_err(|error| rpc_errors::change(&error).in_topic(name.as_str()));
         Ok(v1::CreatePartitionsResponse {
             topic: Some(visible(caller, change.finish_with(grown)?)),
         })
@@ -200,7 +200,7 @@ impl TopicService {
         let accepted = match begun.await {
             Ok(begun) if begun.is_empty() => {
                 let accepted = broker.accept_loss(&name, partition, validate_only).await;
-                accepted.map_err(|error| failure::change(&error))
+                accepted.map_err(|error| rpc_errors::change(&error))
             }
             begun => begun.map_err(|it| v1::Error::new(rpc::Reason::NotReady, it.to_string())),
         };

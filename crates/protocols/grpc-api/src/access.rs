@@ -15,7 +15,7 @@ use std::mem;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use broker::{AccessDenied, Broker, Caller};
+use broker::{Broker, Caller};
 use model::access::{Operation, QuotaKey, Resource};
 use rpc::{Reason, v1};
 use tonic::Status;
@@ -30,20 +30,8 @@ use crate::bulk::ResponseFuture;
 use crate::deadline::Deadline;
 use crate::stop::StopSignal;
 pub use caller::GrpcCaller;
-pub use login::{GrpcOrigin, login_failure};
+pub use login::GrpcOrigin;
 use rules::{GrpcMethodRule, GrpcRight};
-
-/// Maps a refusal to `NOT_PROVEN`, `NOT_READY` or `NOT_ALLOWED`.
-pub fn denied(denied: &AccessDenied) -> v1::Error {
-    let reason = match denied.is_unauthenticated() {
-        true => Reason::NotProven,
-        false if denied.is_temporary() => Reason::NotReady,
-        false => Reason::NotAllowed,
-    };
-    let error = v1::Error::new(reason, denied.to_string());
-    let facts = denied.facts().into_iter();
-    facts.fold(error, |error, (name, value)| error.with(name, value))
-}
 
 /// Whether the error means that the caller may do nothing any more, so that its call or stream ends.
 pub(crate) fn ends_call(error: &v1::Error) -> bool {

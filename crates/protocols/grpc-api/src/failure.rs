@@ -1,23 +1,21 @@
-//! Maps broker errors to gRPC reasons and error metadata. Invalid batches and names get theirs in `rpc::error`.
+//! Maps broker errors to gRPC reasons and error metadata. Invalid batches and names get theirs in `rpc::error`;
+//! refused callers, metadata changes and queues get theirs in `rpc_errors`.
 //!
 //! The broker's messages already name topic, partition, numbers and remedy; this module adds the machine-readable
 //! parts.
 
-mod metadata_refusal;
-mod queue;
 mod transaction;
 
 use broker::{
-    At, COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, Explain,
-    FetchError, GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined,
-    PartitionError, ProduceBatchError, ProduceRefusal, TransferLeadershipError,
+    At, COMMIT_METADATA_BYTES_MAX, CommitError, DeleteRecordsError, Explain, FetchError,
+    GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
+    ProduceBatchError, ProduceRefusal, TransferLeadershipError,
 };
 use model::{BrokerId, GroupName, PartitionIndex, TopicName};
 use rpc::{Reason, v1};
+use rpc_errors::change;
 
 use crate::forward::ForwardTarget;
-pub use metadata_refusal::access;
-pub use queue::{queue, topology};
 pub(crate) use transaction::transaction;
 
 /// Maps an error of one partition.
@@ -290,38 +288,6 @@ pub(crate) fn coordinator_unreachable(target: &ForwardTarget, cause: &str) -> v1
         "broker {broker} coordinates the group and gave no answer at {address} ({cause}); try again in a moment"
     );
     v1::Error::new(Reason::OutcomeUnknown, message)
-}
-
-/// Maps a failed change of the cluster metadata.
-pub fn change(error: &ChangeError) -> v1::Error {
-    let said = |reason| v1::Error::new(reason, error.to_string());
-    match error {
-        ChangeError::Refused(refusal) => metadata_refusal::of(refusal),
-        ChangeError::NotLeader { leader } => with_leader(said(Reason::NotLeader), *leader),
-        ChangeError::NoQuorum => said(Reason::NoQuorum),
-        ChangeError::NoSpace { needed, free } => said(Reason::NoSpace)
-            .with("needed", needed)
-            .with("free", free),
-        ChangeError::TooManyReplicas { broker, limit, .. } => said(Reason::TooManyPartitions)
-            .with("broker", broker)
-            .with("limit", limit),
-        ChangeError::NoSpaceForReplicas { needed, free, .. } => said(Reason::NoSpace)
-            .with("needed", needed)
-            .with("free", free),
-        ChangeError::UpgradeFirst { broker, .. } => {
-            said(Reason::UpgradeFirst).with("broker", broker)
-        }
-        ChangeError::OverQuota { retry_after } => {
-            said(Reason::Overloaded).with("retry_after_ms", retry_after.as_millis())
-        }
-        ChangeError::TooManyWaiting { bytes, limit } => said(Reason::Overloaded)
-            .with("bytes", bytes)
-            .with("limit", limit),
-        ChangeError::Stopped { .. } => said(Reason::PartitionStopped),
-        ChangeError::OutcomeUnknown => said(Reason::OutcomeUnknown),
-        ChangeError::TooLarge { .. } => said(Reason::InvalidField),
-        ChangeError::ShuttingDown => said(Reason::ShuttingDown),
-    }
 }
 
 /// Maps an error of a leadership transfer.

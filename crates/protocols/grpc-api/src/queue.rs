@@ -26,6 +26,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::GrpcCaller;
+use crate::amqp_fields;
 use crate::deadline::Deadline;
 use crate::decoded_memory::DecodedMemory;
 use crate::meters::Meter;
@@ -33,7 +34,6 @@ use crate::permit_body::with_permit;
 use crate::served;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StopSignal;
-use crate::{amqp_fields, failure};
 
 #[derive(Clone)]
 pub(crate) struct QueueRpcService {
@@ -73,14 +73,16 @@ impl QueueRpcService {
         let path = amqp_fields::queue_path(vhost, name)?;
         caller.require(|who| who.check_queue(operation, &path))?;
         let queue = self.queues.find_queue(&path).await;
-        let queue = queue.map_err(|error| failure::queue(error).with("queue", name))?;
+        let queue = queue.map_err(|error| rpc_errors::queue(error).with("queue", name))?;
         if matches!(operation, Operation::Read | Operation::Write) {
             caller.require(|who| who.check_queue_topic(operation, &queue))?;
         }
         if operation == Operation::Read {
             check_not_exclusive(&queue)?;
         }
-        self.queues.check_in_reach(&queue).map_err(failure::queue)?;
+        self.queues
+            .check_in_reach(&queue)
+            .map_err(rpc_errors::queue)?;
         Ok(queue)
     }
 }

@@ -153,7 +153,7 @@ impl Catalog {
                 .broker
                 .ensure_service_topic(ServiceTopic::Catalog)
                 .await;
-            created.map_err(|error| grpc_api::failure::change(&error))?;
+            created.map_err(|error| rpc_errors::change(&error))?;
             let first_id = self.first_id().filter(|_| offset == Offset::ZERO);
             let unused = issued_ids::noted_end(&self.broker).max(first_id.unwrap_or(0));
             if unused > next_id {

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::Caller;
-use grpc_api::access::denied;
 use model::TopicName;
 use model::access::{Operation, Resource};
 use rpc::{Reason, v1};
+use rpc_errors::denied;
 use workers::{KnownSchema, SchemaDirectory, SchemaSource, SchemaTag};
 
 use crate::error::RegistryResult;

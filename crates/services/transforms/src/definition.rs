@@ -2,13 +2,13 @@
 
 use broker::{Broker, Caller, LogAddress};
 use bytes::Bytes;
-use grpc_api::access::denied;
 use model::access::{Operation, Principal, Resource};
 use model::group::TRANSFORM_PREFIX;
 use model::{GroupName, PartitionIndex, TopicId, TopicName};
 use prost::Message;
 use registry::{CatalogChange, CatalogState};
 use rpc::{Reason, v1};
+use rpc_errors::denied;
 
 use crate::TransformResult;
 

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::{Broker, Caller, LogBound};
-use grpc_api::failure;
 use metadata::format::SAFE_DEFAULTS_SINCE;
 use model::access::{Operation, Principal};
 use prost::Message;
@@ -127,7 +126,7 @@ impl TransformService {
             }
             let raised = broker.require_format(SAFE_DEFAULTS_SINCE).await;
             raised.map_err(|error| {
-                let mut error = failure::change(&error);
+                let mut error = rpc_errors::change(&error);
                 let name = &topic.name;
                 error.message += &format!("; or delete the records of `{name}` first");
                 error

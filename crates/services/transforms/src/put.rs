@@ -2,14 +2,14 @@
 
 use broker::{Caller, ChangeError, CreateTopic, LogBound, MetadataRefusal};
 use bytes::Bytes;
-use grpc_api::access::{GrpcCaller, denied};
-use grpc_api::failure;
+use grpc_api::access::GrpcCaller;
 use metadata::Topic;
 use model::access::Operation;
 use model::{ServiceTopic, TopicName};
 use queue_service::{FieldTable, QueueDeclaration, QueueRights};
 use registry::CatalogState;
 use rpc::{Reason, v1};
+use rpc_errors::denied;
 
 use crate::control::bound_of;
 use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
@@ -72,7 +72,7 @@ impl TransformService {
         self.broker
             .ensure_service_topic(ServiceTopic::Catalog)
             .await
-            .map_err(|error| failure::change(&error))?;
+            .map_err(|error| rpc_errors::change(&error))?;
         for target in &route.targets {
             self.create_missing(client, &transform, target, &route.source, request.compact)
                 .await?;
@@ -128,7 +128,7 @@ impl TransformService {
             self.queues
                 .confirm_topology()
                 .await
-                .map_err(failure::queue)?;
+                .map_err(rpc_errors::queue)?;
         }
         let catalog = &self.registry.catalog;
         let old = replaced(&catalog.state(), &spec.name, request.replaces_version)?;
@@ -180,7 +180,7 @@ impl TransformService {
         }
         let path = queue_path(spec, &spec.source);
         let found = self.checked_queue(caller, Operation::Read, &path)?;
-        let queue = found.map_err(failure::topology)?;
+        let queue = found.map_err(rpc_errors::topology)?;
         match queue.topic() {
             Some((name, _)) => self.input_topic(name.as_str()),
             None => Err(v1::Error::new(
@@ -203,7 +203,7 @@ impl TransformService {
             RouteTarget::MissingIntake(intake) => {
                 client.charge_topic_change(1)?;
                 let created = self.broker.ensure_service_topic(*intake).await;
-                created.map_err(|error| failure::change(&error))
+                created.map_err(|error| rpc_errors::change(&error))
             }
             RouteTarget::MissingQueue(path) => {
                 // For its intake, which a lane creates.
@@ -218,7 +218,7 @@ impl TransformService {
                     arguments: keeping_dead_letters(),
                 };
                 let declared = self.queues.declare_queue(declaration).await;
-                change.finish_with(declared.map(drop).map_err(failure::queue))
+                change.finish_with(declared.map(drop).map_err(rpc_errors::queue))
             }
             RouteTarget::MissingTopic(name) => {
                 let is_for_errors = name.as_str() == transform.errors.name;
@@ -229,7 +229,7 @@ impl TransformService {
                     Ok(_) | Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => {
                         Ok(())
                     }
-                    Err(error) => Err(failure::change(&error)),
+                    Err(error) => Err(rpc_errors::change(&error)),
                 })
             }
         }

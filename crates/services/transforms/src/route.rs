@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Caller, LogAddress};
-use grpc_api::access::denied;
 use metadata::Topic;
 use metadata::config::SchemaValidation;
 use model::access::Operation;
 use model::{PartitionIndex, ServiceTopic, Timestamp, TimestampType, TopicName};
 use queue_service::{DEFAULT_VHOST, QueueDefinition, QueuePath, QueueRights, TopologyError};
 use rpc::{Reason, v1};
+use rpc_errors::denied;
 use workers::{DestinationLimits, RecordPart, TransformPlan};
 
 use crate::definition::{StoredTransform, check_topic};

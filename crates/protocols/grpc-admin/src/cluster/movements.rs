@@ -77,7 +77,7 @@ impl ClusterService {
                 error: None,
             },
             Err(error) => v1::ReassignmentResult {
-                error: Some(failure::change(&error)),
+                error: Some(rpc_errors::change(&error)),
                 ..v1::ReassignmentResult::default()
             },
         };
@@ -102,7 +102,7 @@ impl ClusterService {
         });
         let change = change.unless(validate_only);
         let decided = self.broker.replicate(&names, validate_only).await;
-        let mut moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let mut moves = change.finish_with(decided.map_err(|error| rpc_errors::change(&error)))?;
         complete_sizes(&self.broker, &self.forward, moves.iter_mut().collect()).await;
         let result = |decided| v1::ReassignmentResult {
             r#move: Some(wire_move(decided)),
@@ -121,7 +121,8 @@ impl ClusterService {
         let change = caller.begin_change("rebalanced the cluster".to_owned());
         let change = change.unless(request.dry_run);
         let decided = self.broker.rebalance(request.dry_run).await;
-        let mut decided = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let mut decided =
+            change.finish_with(decided.map_err(|error| rpc_errors::change(&error)))?;
         let moves = decided.moves.iter_mut().collect();
         complete_sizes(&self.broker, &self.forward, moves).await;
         Ok(v1::RebalanceResponse {
@@ -139,7 +140,7 @@ impl ClusterService {
         let id = broker("broker", request.broker)?;
         let change = caller.begin_change(format!("drained broker {id}"));
         let drained = self.broker.drain(id).await;
-        let leaders = change.finish_with(drained.map_err(|error| failure::change(&error)))?;
+        let leaders = change.finish_with(drained.map_err(|error| rpc_errors::change(&error)))?;
         Ok(v1::DrainResponse {
             leaders: count(leaders),
         })
@@ -153,7 +154,7 @@ impl ClusterService {
         let id = broker("broker", request.broker)?;
         let change = caller.begin_change(format!("undrained broker {id}"));
         let undrained = self.broker.undrain(id).await;
-        change.finish_with(undrained.map_err(|error| failure::change(&error)))?;
+        change.finish_with(undrained.map_err(|error| rpc_errors::change(&error)))?;
         Ok(v1::UndrainResponse {})
     }
 
@@ -165,7 +166,7 @@ impl ClusterService {
         let leaves = broker("broker", request.broker)?;
         let change = caller.begin_change(format!("began to decommission broker {leaves}"));
         let decided = self.broker.decommission(leaves).await;
-        let mut moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let mut moves = change.finish_with(decided.map_err(|error| rpc_errors::change(&error)))?;
         complete_sizes(&self.broker, &self.forward, moves.iter_mut().collect()).await;
         Ok(v1::DecommissionResponse {
             moves: moves.into_iter().map(wire_move).collect(),

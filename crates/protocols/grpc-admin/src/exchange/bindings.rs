@@ -8,7 +8,7 @@ use std::sync::Arc;
 use grpc_api::access::GrpcCaller;
 use grpc_api::queue::check_not_exclusive;
 use grpc_api::queue::listing::{first_page, refresh_vhost};
-use grpc_api::{amqp_fields, failure, page};
+use grpc_api::{amqp_fields, page};
 use model::access::Operation;
 use queue_service::{
     BindingStart, BindingTarget, ExchangeBinding, ExchangePath, QueuePath, QueueRights, Topology,
@@ -35,7 +35,7 @@ impl ExchangeService {
         if let BindingTarget::Queue(name) = &binding.target {
             let path = queue_in(&binding.source.vhost, name);
             let queue = self.queues.find_queue(&path).await;
-            let queue = queue.map_err(failure::queue)?;
+            let queue = queue.map_err(rpc_errors::queue)?;
             caller.require(|who| who.check_queue_topic(Operation::Write, &queue))?;
             check_not_exclusive(&queue)?;
         }

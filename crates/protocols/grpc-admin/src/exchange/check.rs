@@ -1,9 +1,9 @@
 //! Says what creating definitions would do, by the checks of the calls that create them.
 
 use grpc_api::access::GrpcCaller;
+use grpc_api::amqp_fields;
 use grpc_api::queue::check_not_exclusive;
 use grpc_api::queue::definitions::allowed_declaration;
-use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Resource};
 use queue_service::{BindingTarget, QueueRights, TopologyChange, TopologyRehearsal};
 use rpc::{InvalidField, v1};
@@ -34,7 +34,7 @@ impl ExchangeService {
             let expected = format!("at most {DEFINITIONS_MAX}");
             return Err(InvalidField::new("definitions", count, expected).into());
         }
-        (self.queues.refresh_topology().await).map_err(failure::queue)?;
+        (self.queues.refresh_topology().await).map_err(rpc_errors::queue)?;
         let rehearsal = &mut TopologyRehearsal::default();
         let may_alter = || caller.require(|who| who.check(Operation::Alter, Resource::CLUSTER));
         let mut checks = vec![
@@ -80,7 +80,7 @@ impl ExchangeService {
         change: TopologyChange,
     ) -> DefinitionCheck {
         let created = self.queues.topology(|real| rehearsal.create(real, change));
-        created.map_err(failure::topology)
+        created.map_err(rpc_errors::topology)
     }
 
     async fn try_queue(
@@ -97,7 +97,7 @@ impl ExchangeService {
         given.vhost = vhost.to_owned();
         let (declaration, _) = allowed_declaration(&self.queues, caller, given)?;
         let created = self.queues.rehearse_queue(rehearsal, &declaration).await;
-        created.map_err(failure::queue)
+        created.map_err(rpc_errors::queue)
     }
 
     fn try_binding(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use amqp_wire::FieldValue;
 use grpc_api::access::GrpcCaller;
 use grpc_api::queue::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
-use grpc_api::{amqp_fields, failure, page};
+use grpc_api::{amqp_fields, page};
 use model::access::Operation;
 use queue_service::{ExchangeDefinition, ExchangeKind, ExchangePath, QueueRights, TopologyChange};
 use rpc::{InvalidField, Reason, v1};
@@ -71,7 +71,7 @@ impl ExchangeService {
         let found = self
             .queues
             .topology(|known| known.exchange(&path.vhost, &path.name).cloned());
-        found.map_err(failure::topology)
+        found.map_err(rpc_errors::topology)
     }
 
     pub(super) async fn exchange_page(

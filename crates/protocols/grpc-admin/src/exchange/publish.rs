@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use grpc_api::access::GrpcCaller;
+use grpc_api::amqp_fields;
 use grpc_api::queue::describe::millis;
 use grpc_api::queue::fields::check_entries;
 use grpc_api::queue::listing::refresh_vhost;
-use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Principal, QuotaKey, Resource};
 use prost::Message as _;
 use queue_service::{
@@ -48,7 +48,7 @@ impl ExchangeService {
             let mut result = v1::PublishResult::default();
             let routed = self.route(caller, &path, entry).await.and_then(|found| {
                 let fits = self.queues.check_queue_memory(&found);
-                fits.map(|()| found).map_err(failure::queue)
+                fits.map(|()| found).map_err(rpc_errors::queue)
             });
             let ticket = match routed {
                 Ok(publications) => {
@@ -66,12 +66,12 @@ impl ExchangeService {
         if let Some(reason) = self.queues.cut_off_reason().map(str::to_owned)
             && pending.iter().all(|(_, ticket)| ticket.is_none())
         {
-            return Err(failure::queue(QueueError::Unavailable { reason }));
+            return Err(rpc_errors::queue(QueueError::Unavailable { reason }));
         }
         let mut results = Vec::with_capacity(pending.len());
         for (mut result, ticket) in pending {
             if let Some(ticket) = ticket {
-                result.error = ticket.wait().await.err().map(failure::queue);
+                result.error = ticket.wait().await.err().map(rpc_errors::queue);
             }
             results.push(result);
         }
@@ -96,7 +96,7 @@ impl ExchangeService {
         }
         caller.charge(QuotaKey::ProduceBytes, || bytes);
         let publications = self.queues.route(&exchange.vhost, &message).await;
-        let mut publications = publications.map_err(failure::queue)?;
+        let mut publications = publications.map_err(rpc_errors::queue)?;
         // This API promises a sync whatever the delivery mode.
         publications
             .iter_mut()
@@ -142,7 +142,7 @@ impl ExchangeService {
         let steps = self
             .queues
             .topology(|known| known.explain_route(&path.vhost, &message));
-        let steps = steps.map_err(failure::topology)?.into_iter();
+        let steps = steps.map_err(rpc_errors::topology)?.into_iter();
         let visible = steps.filter(|step| {
             may_see(
                 caller,

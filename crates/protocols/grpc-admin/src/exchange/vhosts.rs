@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use broker::AmqpAccount;
 use grpc_api::access::GrpcCaller;
+use grpc_api::amqp_fields;
 use grpc_api::queue::listing::{refresh_vhost, unknown_vhost};
-use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Resource, UserTag};
 use queue_service::{QueueRights, TopologyChange, TopologyPolicy, VhostSettings};
 use rpc::{InvalidField, Reason, v1};
@@ -78,7 +78,7 @@ impl ExchangeService {
             who.check_or_permitted(Operation::Describe, Resource::CLUSTER, &manages)
         })?;
         let refreshed = self.queues.refresh_topology().await;
-        refreshed.map_err(failure::queue)?;
+        refreshed.map_err(rpc_errors::queue)?;
         let mut vhosts: Vec<String> = self
             .queues
             .topology(|known| known.vhosts().map(ToString::to_string).collect());

@@ -1,7 +1,6 @@
 //! What a drain, a decommission or more partitions would do. For the first two, the access layer has checked the right.
 
 use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
 use grpc_api::numbers::count;
 use model::access::Operation;
 use rpc::v1;
@@ -24,7 +23,7 @@ impl MonitorService {
         let total = requests::count("total", request.total)?;
         self.broker.refresh_metadata().await;
         let checked = self.broker.check_partitions(&name, total, None);
-        checked.map_err(|error| failure::change(&error).in_topic(name.as_str()))?;
+        checked.map_err(|error| rpc_errors::change(&error).in_topic(name.as_str()))?;
         Ok(v1::PreviewPartitionsResponse {})
     }
 
@@ -38,7 +37,7 @@ impl MonitorService {
         let preview = self
             .off_thread(move |this| this.broker.preview_drain(id))
             .await;
-        let mut preview = preview.map_err(|error| failure::change(&error))?;
+        let mut preview = preview.map_err(|error| rpc_errors::change(&error))?;
         let needed_by_total = count(preview.needed_by.len() as u64);
         (preview.moving).retain(|one| caller.may_describe(one.topic.as_str()));
         for partitions in [&mut preview.staying, &mut preview.needed_by] {
@@ -69,7 +68,7 @@ impl MonitorService {
         let moves = self
             .off_thread(move |this| this.broker.preview_decommission(id))
             .await;
-        let mut moves = moves.map_err(|error| failure::change(&error))?;
+        let mut moves = moves.map_err(|error| rpc_errors::change(&error))?;
         moves.retain(|one| caller.may_describe(one.topic.as_str()));
         let total = count(moves.len() as u64);
         // Blocked moves come first, so that the limit hides none of them behind others.

@@ -6,7 +6,6 @@ use std::collections::HashMap;
 
 use broker::TopicOutline;
 use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
 use model::access::Operation;
 use readable::counted;
 use rpc::v1;
@@ -93,7 +92,7 @@ impl MonitorService {
         let name = allowed_name(caller, Operation::Describe, &request.topic).await?;
         self.broker.refresh_metadata().await;
         let found = self.broker.topic_with_health(&name);
-        let (outline, health) = found.map_err(|error| failure::change(&error))?;
+        let (outline, health) = found.map_err(|error| rpc_errors::change(&error))?;
         let request = v1::GetBrokerSampleRequest {
             topic: request.topic,
             ..v1::GetBrokerSampleRequest::default()

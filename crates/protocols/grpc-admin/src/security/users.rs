@@ -2,7 +2,6 @@
 
 use broker::{AccessChange, AccessRefusal, UserChange, UserExpectation};
 use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
 use model::access::{RoleName, ScramCredential, ScramMechanism, Secret};
 use rpc::{InvalidField, Reason, v1};
 
@@ -90,7 +89,7 @@ impl SecurityService {
         let name = user_name("user", &request.user)?;
         let lifetime = lifetime(request.lifetime_ms)?;
         let Some(user) = self.broker.user(&name) else {
-            return Err(failure::access(&AccessRefusal::UnknownUser(name)));
+            return Err(rpc_errors::access(&AccessRefusal::UnknownUser(name)));
         };
         let signed = (self.tls).user_certificate(&name, user.serial, self.clock.now(), lifetime);
         let (certificate, key) =

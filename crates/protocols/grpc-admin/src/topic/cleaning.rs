@@ -4,7 +4,6 @@ mod erasure;
 
 use compaction::{CompactionError, OrderedCleaning, ReplicaCleaning};
 use grpc_api::access::GrpcCaller;
-use grpc_api::failure;
 use grpc_api::numbers::{broker_id, count};
 use model::TopicName;
 use model::access::Operation;
@@ -71,8 +70,8 @@ impl TopicService {
             compaction::describe(&self.broker, &name),
             compaction::leftovers(&self.broker, &name)
         );
-        let leftovers = leftovers.map_err(|error| failure::change(&error))?;
-        let replicas = replicas.map_err(|error| failure::change(&error))?;
+        let leftovers = leftovers.map_err(|error| rpc_errors::change(&error))?;
+        let replicas = replicas.map_err(|error| rpc_errors::change(&error))?;
         caller.check_still_admitted()?;
         Ok(v1::DescribeCompactionResponse {
             replicas: replicas.into_iter().map(replica).collect(),
@@ -100,7 +99,7 @@ fn cleanings(
 fn refusal(error: &CompactionError) -> v1::Error {
     let said = |reason| v1::Error::new(reason, error.to_string());
     match error {
-        CompactionError::Change(error) => failure::change(error),
+        CompactionError::Change(error) => rpc_errors::change(error),
         CompactionError::NotCompacted(_) | CompactionError::LagForbids(..) => {
             said(Reason::InvalidConfig)
         }

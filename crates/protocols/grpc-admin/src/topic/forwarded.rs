@@ -3,7 +3,6 @@
 use futures_util::future::join_all;
 use grpc_api::access::GrpcCaller;
 use grpc_api::deadline::Deadline;
-use grpc_api::failure;
 use grpc_api::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use model::TopicName;
 use model::access::Operation;
@@ -108,7 +107,7 @@ impl TopicService {
         deadline: Deadline,
     ) -> Result<v1::ApplyRetentionResponse, v1::Error> {
         let applied = self.broker.apply_retention(&name).await;
-        let applied = applied.map_err(|error| failure::change(&error))?;
+        let applied = applied.map_err(|error| rpc_errors::change(&error))?;
         let groups = groups(applied, |(partition, _)| {
             forward.as_ref()?.remote_leader(&name, *partition)
         });

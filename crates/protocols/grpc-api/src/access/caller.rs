@@ -8,9 +8,10 @@ use broker::{AccessDenied, Caller, MessageReservation, with_busy_time};
 use model::TopicName;
 use model::access::{Operation, QuotaKey, Resource, ResourceType};
 use rpc::{Reason, v1};
+use rpc_errors::denied;
 use tonic::{Extensions, Request, Status};
 
-use super::{GrpcAccess, denied};
+use super::GrpcAccess;
 use crate::failure;
 use crate::stop::shutting_down;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::{Broker, Caller, ClientOrigin, HeaderLogins, LoginError};
 use model::access::Principal;
 use rpc::{Reason, v1};
+use rpc_errors::login_failure;
 use tonic::Extensions;
 use tonic::metadata::MetadataMap;
 use tonic::transport::server::TcpConnectInfo;
@@ -117,17 +118,4 @@ fn client_of(
     client
         .for_request(api)
         .map_err(|error| login_failure(&error))
-}
-
-/// Maps a failed login to `NOT_PROVEN`, or to an error that may pass.
-pub fn login_failure(error: &LoginError) -> v1::Error {
-    let reason = match error {
-        LoginError::Busy => Reason::Overloaded,
-        LoginError::NotJoined => Reason::NotReady,
-        LoginError::Failed
-        | LoginError::Rejected { .. }
-        | LoginError::NeedsTls
-        | LoginError::SessionEnded { .. } => Reason::NotProven,
-    };
-    v1::Error::new(reason, error.to_string())
 }

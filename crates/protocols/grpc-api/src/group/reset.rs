@@ -14,7 +14,6 @@ use super::lag::query;
 use super::routing::GroupRpcCall;
 use super::{GroupService, requests, responses, rights};
 use crate::access::GrpcCaller;
-use crate::failure;
 
 impl GroupService {
     pub(super) async fn reset(
@@ -164,7 +163,7 @@ impl GroupService {
             let topic = self
                 .broker
                 .topic(&name)
-                .map_err(|error| failure::change(&error))?;
+                .map_err(|error| rpc_errors::change(&error))?;
             partitions.extend(
                 topic
                     .partitions

@@ -148,7 +148,7 @@ impl GroupService {
     ) -> Result<v1::ListGroupsResponse, v1::Error> {
         let own = self.broker.list_groups().await;
         let mut groups: Vec<_> = own
-            .map_err(|error| failure::change(&error))?
+            .map_err(|error| rpc_errors::change(&error))?
             .iter()
             .map(responses::listing)
             .collect();

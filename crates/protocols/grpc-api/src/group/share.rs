@@ -13,7 +13,6 @@ use rpc::{v1, wire_offset, wire_partition};
 use super::GroupService;
 use super::lag::query;
 use crate::deadline::Deadline;
-use crate::failure;
 use crate::numbers::count;
 
 /// How long DescribeGroup waits for a partition's leader.
@@ -47,7 +46,7 @@ impl GroupService {
                 continue;
             };
             lags.extend(partitions.into_iter().map(|(partition, counts)| {
-                progress(topic, partition, counts.map_err(failure::queue))
+                progress(topic, partition, counts.map_err(rpc_errors::queue))
             }));
         }
         lags

@@ -10,7 +10,6 @@ use super::definitions::audited;
 use super::deliver::{READ_BYTES, read_bytes};
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
-use crate::failure;
 use crate::numbers::count;
 use crate::page;
 use crate::permit_body::ResponsePermit;
@@ -35,7 +34,7 @@ impl QueueRpcService {
             .dead_letters(&queue, from, most, read_bytes(caller, READ_BYTES));
         let mut response = v1::ListDeadLettersResponse::default();
         let mut size = self.response_size();
-        for dead in found.await.map_err(failure::queue)? {
+        for dead in found.await.map_err(rpc_errors::queue)? {
             let id = fields::message_id(dead.partition, dead.id);
             let Some(message) = size.add(id, dead.record, &queue)? else {
                 break;
@@ -65,7 +64,7 @@ impl QueueRpcService {
         let name = audited(&queue.declared);
         let change = caller.begin_change(format!("redrove dead letters of {name}"));
         let done = self.queues.redrive(&queue, which.as_deref()).await;
-        let done = change.finish_with(done.map_err(failure::queue))?;
+        let done = change.finish_with(done.map_err(rpc_errors::queue))?;
         let messages = count(done.messages);
         if done.is_full {
             let text = format!(
@@ -93,7 +92,7 @@ impl QueueRpcService {
             .queues
             .remove_dead_letters(&queue, which.as_deref())
             .await;
-        let messages = count(change.finish_with(done.map_err(failure::queue))?);
+        let messages = count(change.finish_with(done.map_err(rpc_errors::queue))?);
         Ok(v1::DeleteDeadLettersResponse { messages })
     }
 }

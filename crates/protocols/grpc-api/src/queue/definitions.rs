@@ -11,9 +11,9 @@ use super::arguments::RequestedArguments;
 use super::listing::{first_page, queues_after, refresh_vhost};
 use super::{QueueRpcService, describe};
 use crate::access::GrpcCaller;
+use crate::amqp_fields;
 use crate::numbers::count;
 use crate::page;
-use crate::{amqp_fields, failure};
 
 impl QueueRpcService {
     pub(super) async fn declare(
@@ -24,7 +24,7 @@ impl QueueRpcService {
         // Nothing of the lookup shows before the caller's rights are checked.
         let refreshed = self.queues.refresh_topology().await;
         let (declaration, is_new) = allowed_declaration(&self.queues, caller, request)?;
-        refreshed.map_err(failure::queue)?;
+        refreshed.map_err(rpc_errors::queue)?;
         // A stream's topic counts against the quota as any other.
         if is_new
             && let Ok(WantedStorage::Stream { is_own: true, .. }) = declaration.wanted_storage()
@@ -34,7 +34,7 @@ impl QueueRpcService {
         let change = caller.begin_change(format!("created {}", audited(&declaration)));
         let declared = self.queues.declare_queue(declaration).await;
         let change = change.unless(matches!(declared, Ok((_, false))));
-        let (queue, created) = change.finish_with(declared.map_err(failure::queue))?;
+        let (queue, created) = change.finish_with(declared.map_err(rpc_errors::queue))?;
         let queue = Some(describe::info(&queue, None));
         Ok(v1::CreateQueueResponse { queue, created })
     }
@@ -55,7 +55,7 @@ impl QueueRpcService {
         let deleted =
             self.queues
                 .delete_queue_counting_all(&queue, request.if_unused, request.if_empty);
-        let messages = count(change.finish_with(deleted.await.map_err(failure::queue))?);
+        let messages = count(change.finish_with(deleted.await.map_err(rpc_errors::queue))?);
         Ok(v1::DeleteQueueResponse { messages })
     }
 
@@ -69,7 +69,7 @@ impl QueueRpcService {
             .await?;
         let change = caller.begin_change(format!("purged {}", audited(&queue.declared)));
         let purged = self.queues.purge_queue(&queue).await;
-        let messages = count(change.finish_with(purged.map_err(failure::queue))?);
+        let messages = count(change.finish_with(purged.map_err(rpc_errors::queue))?);
         Ok(v1::PurgeQueueResponse { messages })
     }
 
@@ -80,12 +80,12 @@ impl QueueRpcService {
     ) -> Result<v1::DescribeQueueResponse, v1::Error> {
         // A deletion or a policy that another broker has acknowledged must show.
         let refreshed = self.queues.refresh_topology().await;
-        refreshed.map_err(failure::queue)?;
+        refreshed.map_err(rpc_errors::queue)?;
         let queue = self
             .find(caller, Operation::Describe, &request.vhost, &request.queue)
             .await?;
         let status = self.queues.queue_status(&queue).await;
-        let status = status.map_err(failure::queue)?;
+        let status = status.map_err(rpc_errors::queue)?;
         let partitions = status.partitions.iter().filter(|_| queue.topic().is_some());
         let partitions = partitions.map(|(partition, counts)| v1::QueuePartition {
             partition: rpc::wire_partition(*partition),

@@ -8,7 +8,6 @@ use rpc::{InvalidField, v1};
 
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
-use crate::failure;
 
 const SOURCE_BYTES_MAX: usize = 1024;
 
@@ -48,7 +47,7 @@ impl QueueRpcService {
             .await;
         Ok(v1::ImportMessagesResponse {
             stored: stored as i32,
-            error: outcome.err().map(failure::queue),
+            error: outcome.err().map(rpc_errors::queue),
         })
     }
 
@@ -65,7 +64,7 @@ impl QueueRpcService {
             &request.source,
             request.before.map(Offset::new),
         );
-        let (source_offset, before, checksum) = match found.await.map_err(failure::queue)? {
+        let (source_offset, before, checksum) = match found.await.map_err(rpc_errors::queue)? {
             ImportPosition::Found(offset, checksum) => (Some(offset), None, checksum),
             ImportPosition::Before(offset) => (None, Some(offset.get()), 0),
             ImportPosition::Missing => (None, None, 0),

@@ -9,8 +9,6 @@ use queue_service::QueueService;
 use queue_service::{QueueDefinition, Topology};
 use rpc::{Reason, v1};
 
-use crate::failure;
-
 /// The entries copied under one lock.
 pub const SCAN_STEP: usize = 1_024;
 
@@ -20,7 +18,7 @@ const PAGE_TABLE_BYTES: usize = 128 << 10;
 /// Catches up with the topology, and checks that the vhost exists.
 #[boxed]
 pub async fn refresh_vhost(queues: &QueueService, vhost: &str) -> Result<(), v1::Error> {
-    queues.refresh_topology().await.map_err(failure::queue)?;
+    queues.refresh_topology().await.map_err(rpc_errors::queue)?;
     match queues.topology(|known| known.has_vhost(vhost)) {
         true => Ok(()),
         false => Err(unknown_vhost(vhost)),

@@ -8,8 +8,8 @@ use rpc::{InvalidField, v1};
 use super::deliver::{READ_BYTES, read_bytes};
 use super::{QueueRpcService, check_still_readable, fields};
 use crate::access::GrpcCaller;
+use crate::page;
 use crate::permit_body::ResponsePermit;
-use crate::{failure, page};
 
 impl QueueRpcService {
     pub(super) async fn peek(
@@ -39,7 +39,7 @@ impl QueueRpcService {
         let found =
             self.queues
                 .peek_messages(&queue, state, from, most, read_bytes(caller, READ_BYTES));
-        let (found, mut next) = found.await.map_err(failure::queue)?;
+        let (found, mut next) = found.await.map_err(rpc_errors::queue)?;
         check_still_readable(caller, &queue)?;
         let (mut response, mut size) = (v1::PeekMessagesResponse::default(), self.response_size());
         for one in found {

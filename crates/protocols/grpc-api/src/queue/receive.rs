@@ -106,7 +106,7 @@ impl QueueRpcService {
         });
         let memory = self.memory.hold_consumer(partitions.unwrap_or(1))?;
         let subscription = self.queues.subscribe_queue(&queue, terms).await;
-        let subscription = subscription.map_err(failure::queue)?;
+        let subscription = subscription.map_err(rpc_errors::queue)?;
         let details = ConsumerDetails {
             channel: None,
             name: caller.client_id().chars().take(u8::MAX.into()).collect(),
@@ -189,7 +189,7 @@ impl ReceiveSession {
             let next = subscription.next(self.held_max, read_bytes(caller, READ_BYTES));
             // An idle stream is checked and answered too.
             let next = timeout(service.heartbeat_interval, next).await;
-            let deliveries = next.unwrap_or(Ok(Vec::new())).map_err(failure::queue)?;
+            let deliveries = next.unwrap_or(Ok(Vec::new())).map_err(rpc_errors::queue)?;
             let prepared = service.prepare(caller, &self.queue, deliveries, self.lease);
             slot.send(ReceiveOutput::Messages(caller.metered(prepared).await?));
         }

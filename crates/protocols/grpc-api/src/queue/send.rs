@@ -10,7 +10,7 @@ use rpc::{InvalidField, v1};
 
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
-use crate::{amqp_fields, failure};
+use crate::amqp_fields;
 
 impl QueueRpcService {
     pub(super) async fn enqueue(
@@ -28,7 +28,7 @@ impl QueueRpcService {
         for entry in request.messages {
             let checked = publication(&queue, entry).map(|one| [one]).and_then(|one| {
                 let fits = self.queues.check_queue_memory(&one);
-                fits.map(|()| one).map_err(failure::queue)
+                fits.map(|()| one).map_err(rpc_errors::queue)
             });
             tickets.push(match checked {
                 Ok(publication) => Ok(self.queues.publish(&publication).await),
@@ -43,7 +43,7 @@ impl QueueRpcService {
                     let error = ticket.wait().await.err();
                     unavailable +=
                         usize::from(matches!(error, Some(QueueError::Unavailable { .. })));
-                    error.map(failure::queue)
+                    error.map(rpc_errors::queue)
                 }
                 Err(error) => Some(error),
             };
@@ -51,7 +51,9 @@ impl QueueRpcService {
         }
         // Clients repeat a refused call at another broker, but not its refused entries.
         if unavailable == results.len() {
-            self.queues.check_in_reach(&queue).map_err(failure::queue)?;
+            self.queues
+                .check_in_reach(&queue)
+                .map_err(rpc_errors::queue)?;
         }
         Ok(v1::SendResponse { results })
     }
@@ -74,7 +76,7 @@ fn publication(
         );
     }
     if entry.ttl_ms.is_some() && queue.topic().is_some() {
-        return Err(failure::queue(QueueError::Unsupported {
+        return Err(rpc_errors::queue(QueueError::Unsupported {
             queue: queue.path().clone(),
             what: "a time to live, because its messages are the records of a topic",
         }));

@@ -12,7 +12,6 @@ use rpc::{InvalidField, Reason, v1};
 
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
-use crate::failure;
 
 /// The leases of one partition that go to the broker, each with its position in the request.
 type PartitionLeases = BTreeMap<MessageId, (usize, MessageLease)>;
@@ -159,7 +158,7 @@ fn by_partition(
 impl PendingSettlement {
     pub(super) async fn results(mut self) -> Vec<v1::LeaseResult> {
         for (leases, ticket) in self.tickets {
-            let faults = match ticket.wait().await.map_err(failure::queue) {
+            let faults = match ticket.wait().await.map_err(rpc_errors::queue) {
                 Ok(faults) => faults,
                 Err(error) => {
                     for (at, _) in leases.values() {

@@ -10,7 +10,6 @@ use super::deliver::{READ_BYTES, read_bytes};
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
-use crate::failure;
 use crate::numbers::count;
 use crate::permit_body::ResponsePermit;
 use crate::stop::shutting_down;
@@ -43,7 +42,7 @@ impl QueueRpcService {
         caller.check_debt(QuotaKey::FetchBytes)?;
         let mut stop = self.stop.clone();
         let taken = tokio::select! {
-            taken = self.queues.take_messages(&queue, wanted) => taken.map_err(failure::queue)?,
+            taken = self.queues.take_messages(&queue, wanted) => taken.map_err(rpc_errors::queue)?,
             () = stop.stopped() => return Err(shutting_down()),
         };
         let unsent = self

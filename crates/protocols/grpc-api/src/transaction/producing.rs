@@ -37,7 +37,7 @@ impl TransactionRpcService {
         transaction_timeout(timeout_ms).map_err(|error| failure::transaction(&error))?;
         enable(&self.broker, &id)
             .await
-            .map_err(|error| failure::change(&error))?;
+            .map_err(|error| rpc_errors::change(&error))?;
         if let Some(hop) = self.hop_for(caller, &id) {
             return hop
                 .call(request, deadline, |mut api, request| async move {

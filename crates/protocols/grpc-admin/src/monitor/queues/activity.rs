@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use grpc_api::access::GrpcCaller;
+use grpc_api::amqp_fields;
 use grpc_api::numbers::{broker_id, count};
-use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Resource};
 use queue_service::{QueueDefinition, QueueRights};
 use rpc::v1;
@@ -28,7 +28,8 @@ impl MonitorService {
         caller.require(|who| who.check_queue(Operation::Describe, &path))?;
         let span = history_span(request.span)?;
         let queue = self.queues.find_queue(&path).await;
-        let queue = queue.map_err(|error| failure::queue(error).with("queue", &request.queue))?;
+        let queue =
+            queue.map_err(|error| rpc_errors::queue(error).with("queue", &request.queue))?;
         let request = &v1::GetQueueSampleRequest {
             queue: Some(queue.number.0),
             span: request.span,

@@ -3,7 +3,7 @@
 use queue_service::{QueueError, QueuePath, TopologyError, TopologyErrorKind};
 use rpc::{Reason, v1};
 
-use super::{change, reworded};
+use crate::change;
 
 /// Maps an error of the queue service.
 pub fn queue(error: QueueError) -> v1::Error {
@@ -14,7 +14,10 @@ pub fn queue(error: QueueError) -> v1::Error {
     };
     match &error {
         QueueError::Topology(refusal) => topology(refusal.clone()),
-        QueueError::NotEnabled(cause) => reworded(change(cause), &error),
+        QueueError::NotEnabled(cause) => v1::Error {
+            message: error.to_string(),
+            ..change(cause)
+        },
         QueueError::FormatNotRaised(cause) => change(cause),
         QueueError::Deleted { queue } => of(Reason::UnknownQueue, queue),
         QueueError::ExclusiveConsumer { queue } => of(Reason::QueueLocked, queue),

@@ -1,10 +1,9 @@
-//! Maps refused changes of the cluster metadata to gRPC reasons. The parent module maps all other errors, including
-//! refused batches.
+//! Maps refused changes of the cluster metadata to gRPC reasons.
 
 use broker::{AccessRefusal, ConfigError, MetadataRefusal};
 use rpc::{Reason, v1};
 
-pub(super) fn of(refusal: &MetadataRefusal) -> v1::Error {
+pub(crate) fn of(refusal: &MetadataRefusal) -> v1::Error {
     let said = |reason| v1::Error::new(reason, refusal.to_string());
     match refusal {
         MetadataRefusal::Access(refusal) => access(refusal),
