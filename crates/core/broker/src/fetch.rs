@@ -79,10 +79,10 @@ impl FetchPermit {
 /// What was read of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchedPartition {
-    /// Runs of whole, contiguous v2 batches as stored, each a slice of the segment's memory mapping. The first batch
+    /// Slices of the segment's memory mapping, each with whole, contiguous v2 batches as stored. The first batch
     /// may begin before the requested offset.
     pub batches: Vec<Bytes>,
-    /// The file range of each run in `batches`, for zero-copy sends; `None` for a run that is only in memory.
+    /// The file range of each slice in `batches`, for zero-copy sends; `None` for a slice that is only in memory.
     pub files: Vec<Option<FilePart>>,
     /// The total size of `batches`.
     pub bytes: u64,

@@ -25,7 +25,7 @@ const SWEEP_EVERY: u32 = 60;
 
 pub(crate) async fn run(broker: Arc<Broker>) {
     let leaderships = async {
-        let mut round = 0_u32;
+        let mut intervals = 0_u32;
         loop {
             let next = tokio::time::sleep(INTERVAL);
             let mut own = leaderships(&broker);
@@ -34,10 +34,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 own = leaderships(&broker);
             }
             broker.gossip.publish_leaderships(own.leads);
-            if round.is_multiple_of(SWEEP_EVERY) {
+            if intervals.is_multiple_of(SWEEP_EVERY) {
                 sweep(&broker);
             }
-            round = round.wrapping_add(1);
+            intervals = intervals.wrapping_add(1);
             next.await;
         }
     };

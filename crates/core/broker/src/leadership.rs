@@ -48,7 +48,7 @@ type EligibleSince = HashMap<LedPartitionKey, Instant>;
 /// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut since = EligibleSince::new();
-    let mut evened = Instant::now();
+    let mut balanced_at = Instant::now();
     // Jitter keeps brokers that restarted together from transferring at the same moment.
     let jitter = || Duration::from_millis(random_u64() % INTERVAL.as_millis() as u64);
     while broker.pause(INTERVAL / 2 + jitter()).await {
@@ -56,10 +56,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             continue;
         }
         let after = broker.settings().leader_balance_after;
-        if evened.elapsed() >= after {
+        if balanced_at.elapsed() >= after {
             broker.apply_leader_balance_plan().await;
             broker.spread_coordinators().await;
-            evened = Instant::now();
+            balanced_at = Instant::now();
         }
         if broker.may_lead(broker.replica()) {
             let due = broker.due_preferred_transfers(&mut since, after);
@@ -103,8 +103,8 @@ impl Broker {
         for open in self.state_groups() {
             transfers.push(self.transfer_state_group(open.group));
         }
-        let handed = join_all(transfers).await.into_iter();
-        handed.filter(|is_handed| *is_handed).count()
+        let transferred = join_all(transfers).await.into_iter();
+        transferred.filter(|is_transferred| *is_transferred).count()
     }
 
     async fn transfer_state_group(&self, group: &GroupHandle) -> bool {
@@ -114,11 +114,11 @@ impl Broker {
         }
         let next = self.next_leader(&status.voters, &status.in_sync);
         let Some(to) = next else { return false };
-        let handed = group.transfer_leadership(to).await;
-        if let Err(error) = &handed {
+        let transferred = group.transfer_leadership(to).await;
+        if let Err(error) = &transferred {
             tracing::debug!(%error, "leadership transfer of a state group failed");
         }
-        handed.is_ok()
+        transferred.is_ok()
     }
 
     /// Transfers each coordinator to its preferred voter, chosen round-robin.
@@ -177,7 +177,7 @@ impl Broker {
 
     /// Runs the transfers; returns those that failed.
     async fn run_transfers(&self, due: Vec<LeadershipTransfer>) -> Vec<LedPartitionKey> {
-        let handed = stream::iter(due).map(|due| async move {
+        let transferred = stream::iter(due).map(|due| async move {
             match due.local.group.transfer_leadership(due.to).await {
                 Ok(()) => None,
                 Err(error) => {
@@ -188,7 +188,7 @@ impl Broker {
                 }
             }
         });
-        let failed = handed
+        let failed = transferred
             .buffer_unordered(AT_A_TIME)
             .filter_map(|failed| async move { failed });
         failed.collect().await

@@ -20,7 +20,7 @@ use model::{PartitionIndex, TopicName};
 use parking_lot::RwLock;
 use tokio::sync::{Notify, watch};
 
-pub(crate) use brokers_by_replica::ReplicaNames;
+pub(crate) use brokers_by_replica::BrokersByReplica;
 pub use local::LocalPartition;
 pub use lookup::Located;
 pub(crate) use reconcile::{Reconciler, stored_groups};
@@ -62,11 +62,11 @@ pub(crate) struct PartitionTable {
     reconciled: watch::Sender<u64>,
     /// Counts published tables; wakes tasks that wait on a removed partition.
     version: watch::Sender<u64>,
-    pub(crate) names: ReplicaNames,
+    pub(crate) brokers: BrokersByReplica,
     /// Wakes the reconciler.
     wake: Notify,
     /// Notified when a read finds damage that other replicas can repair.
-    damage_met: Notify,
+    damage_found: Notify,
 }
 
 impl PartitionTable {

@@ -213,9 +213,9 @@ impl Broker {
         let here = self.replica();
         let wanted = self.state(|state| state.metadata_members(&BTreeSet::new()).voters);
         // An initial broker may not have registered yet.
-        let is_gone =
+        let is_replaced =
             |voter: &ReplicaId| self.broker_of(*voter).is_none() && !wanted.contains(voter);
-        !wanted.contains(&here) || (voters.contains(&here) && !voters.iter().any(is_gone))
+        !wanted.contains(&here) || (voters.contains(&here) && !voters.iter().any(is_replaced))
     }
 
     fn judge_slot(

@@ -261,11 +261,11 @@ impl Broker {
             stopped: u64::from(status.stopped.is_some()),
         };
         local.count_elections(status.elections, &self.meters.leader_changes);
-        let name = |replica| self.partitions.names.broker(replica);
+        let broker_of = |replica| self.partitions.brokers.broker(replica);
         let followers = local.group.followers();
         let lags = followers
             .iter()
-            .filter_map(|follower| Some((name(follower.replica)?, follower.lag)));
+            .filter_map(|follower| Some((broker_of(follower.replica)?, follower.lag)));
         PartitionStats {
             topic: local.topic.clone(),
             partition: local.partition,

@@ -49,14 +49,14 @@ impl Broker {
     #[boxed]
     pub async fn reassign(
         &self,
-        wishes: Vec<ReassignmentRequest>,
+        requests: Vec<ReassignmentRequest>,
         validate_only: bool,
     ) -> Vec<Result<ReplicaMove, ChangeError>> {
         let mut by_topic: BTreeMap<&TopicName, TopicReassignments<'_>> = BTreeMap::new();
-        for (at, wish) in wishes.iter().enumerate() {
-            let of_topic = by_topic.entry(&wish.topic).or_default();
+        for (at, request) in requests.iter().enumerate() {
+            let of_topic = by_topic.entry(&request.topic).or_default();
             of_topic.indexes.push(at);
-            of_topic.requests.push(wish);
+            of_topic.requests.push(request);
         }
         let mut answers = BTreeMap::new();
         for TopicReassignments { indexes, requests } in by_topic.into_values() {
@@ -68,14 +68,14 @@ impl Broker {
 
     async fn reassign_topic(
         &self,
-        wishes: &[&ReassignmentRequest],
+        requests: &[&ReassignmentRequest],
         validate_only: bool,
     ) -> Vec<Result<ReplicaMove, ChangeError>> {
-        let planned: Vec<Result<(PartitionReassignment, ReplicaMove), MetadataRefusal>> = wishes
+        let planned: Vec<Result<(PartitionReassignment, ReplicaMove), MetadataRefusal>> = requests
             .iter()
-            .map(|wish| {
+            .map(|request| {
                 let wanted = self.state(|state| {
-                    state.plan_reassignment(&wish.topic, wish.partition, &wish.brokers)
+                    state.plan_reassignment(&request.topic, request.partition, &request.brokers)
                 })?;
                 let shown = self.show_reassignment(&wanted)?;
                 Ok((wanted, shown))
@@ -271,8 +271,8 @@ impl Broker {
     pub(crate) fn unreachable(&self) -> BTreeSet<BrokerId> {
         let here = self.settings.identity.broker;
         let known: Vec<BrokerId> = self.state(|state| state.brokers().map(|b| b.id).collect());
-        let is_gone = |id: &BrokerId| *id != here && !self.gossip.is_reachable(*id);
-        known.into_iter().filter(is_gone).collect()
+        let is_unreachable = |id: &BrokerId| *id != here && !self.gossip.is_reachable(*id);
+        known.into_iter().filter(is_unreachable).collect()
     }
 }
 

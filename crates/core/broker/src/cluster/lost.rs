@@ -56,19 +56,19 @@ impl Broker {
     ) -> Option<At<PartitionError>> {
         // Replacing a disk starts a move, and only a leader can complete it. Without a leader, `moved_from` therefore
         // still lists the replicas that held the records.
-        let knew = &partition.moved_from;
-        let gone = knew
+        let holders = &partition.moved_from;
+        let replaced = holders
             .iter()
             .filter(|replica| self.broker_of(**replica).is_none())
             .count();
-        let quorum = knew.len() / 2 + 1;
-        (gone > 0 && knew.len() - gone < quorum).then(|| {
+        let quorum = holders.len() / 2 + 1;
+        (replaced > 0 && holders.len() - replaced < quorum).then(|| {
             At::new(
                 topic.name(),
                 index,
                 PartitionError::Lost {
-                    gone,
-                    of: knew.len(),
+                    replaced,
+                    of: holders.len(),
                 },
             )
         })

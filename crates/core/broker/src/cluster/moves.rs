@@ -175,12 +175,12 @@ impl Broker {
 
     /// Names the unreachable brokers among the new replicas.
     fn unreachable_targets(&self, coming: &BTreeSet<ReplicaId>) -> Option<String> {
-        let gone = coming
+        let unreachable = coming
             .iter()
             .filter(|replica| !self.is_replica_reachable(**replica));
-        let gone: Vec<String> = (self.brokers_of(gone).iter())
+        let problems: Vec<String> = (self.brokers_of(unreachable).iter())
             .map(|broker| format!("broker {broker} is not there to take its replica"))
             .collect();
-        (!gone.is_empty()).then(|| gone.join("; "))
+        (!problems.is_empty()).then(|| problems.join("; "))
     }
 }

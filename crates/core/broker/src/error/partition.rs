@@ -26,9 +26,9 @@ pub enum PartitionError {
     },
     /// This broker believes that it leads but cannot reach a quorum.
     NoQuorum,
-    /// The disks of `gone` of the `of` replicas were replaced, so no leader can be elected.
+    /// The disks of `replaced` of the `of` replicas were replaced, so no leader can be elected.
     Lost {
-        gone: usize,
+        replaced: usize,
         of: usize,
     },
     /// The partition's log is damaged below its durable end.
@@ -85,8 +85,8 @@ impl Explain for PartitionError {
             Self::NoQuorum => format!(
                 "partition {partition} of topic `{topic}` has no quorum; try again, or list missing replicas with `strand topic describe {topic}`"
             ),
-            Self::Lost { gone, of } => format!(
-                "partition {partition} of topic `{topic}` has no leader: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; {}",
+            Self::Lost { replaced, of } => format!(
+                "partition {partition} of topic `{topic}` has no leader: {replaced} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; {}",
                 lost_remedy(topic)
             ),
             Self::Damaged { file, byte, reason } => format!(

@@ -47,7 +47,7 @@ impl Broker {
         let mut read_bytes = READ_BYTES.start;
         'reads: while let Some(from) = next_wanted(ranges, covering.end_offset) {
             let read = self
-                .read_runs(partition, from, isolation, read_bytes)
+                .read_once(partition, from, isolation, read_bytes)
                 .await?;
             read_bytes = (2 * read_bytes).min(READ_BYTES.end);
             for (header, batch) in read.batches.into_iter().flat_map(split_batches) {
@@ -94,7 +94,7 @@ impl Broker {
         self.fetch_budget.take(bytes).await
     }
 
-    async fn read_runs(
+    async fn read_once(
         &self,
         partition: &Arc<LocalPartition>,
         offset: Offset,
@@ -127,11 +127,11 @@ fn next_wanted(ranges: &[Range<Offset>], from: Offset) -> Option<Offset> {
     Some(range.start.max(from))
 }
 
-/// Splits a run into its batches. The log has already validated them.
-fn split_batches(mut run: Bytes) -> impl Iterator<Item = (BatchHeader, Bytes)> {
+/// Splits a slice of a read into its batches. The log has already validated them.
+fn split_batches(mut slice: Bytes) -> impl Iterator<Item = (BatchHeader, Bytes)> {
     std::iter::from_fn(move || {
-        let header = BatchHeader::parse(&run).ok()?;
+        let header = BatchHeader::parse(&slice).ok()?;
         let bytes = header.total_bytes();
-        (bytes <= run.len()).then(|| (header, run.split_to(bytes)))
+        (bytes <= slice.len()).then(|| (header, slice.split_to(bytes)))
     })
 }

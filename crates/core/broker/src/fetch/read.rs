@@ -27,13 +27,13 @@ impl ReadPass {
         self.partitions.iter().any(Result::is_err)
     }
 
-    /// The bytes of the runs that are on the heap. The other runs are in the page cache, which the kernel sends from
+    /// The bytes of the slices that are on the heap. The other slices are in the page cache, which the kernel sends from
     /// and may evict.
     pub(super) fn bytes_without_file(&self) -> u64 {
         let read = self.partitions.iter().flatten();
-        let runs = read.flat_map(|read| read.batches.iter().zip(&read.files));
-        let on_heap = runs.filter(|(_, file)| file.is_none());
-        on_heap.map(|(run, _)| run.len() as u64).sum()
+        let slices = read.flat_map(|read| read.batches.iter().zip(&read.files));
+        let on_heap = slices.filter(|(_, file)| file.is_none());
+        on_heap.map(|(slice, _)| slice.len() as u64).sum()
     }
 }
 

@@ -108,8 +108,8 @@ impl PartitionReader {
         self.fetch_for(request, None, FetchDelivery::InMemory).await
     }
 
-    /// Like [`PartitionReader::fetch`], for zero-copy sends. Runs with a file range may not be paged in: use only the
-    /// lengths of their slices.
+    /// Like [`PartitionReader::fetch`], for zero-copy sends. Slices with a file range may not be paged in: use only
+    /// their lengths.
     pub async fn fetch_to_send(&mut self, request: &FetchParams) -> FetchOutput {
         self.fetch_for(request, None, FetchDelivery::FromFiles)
             .await

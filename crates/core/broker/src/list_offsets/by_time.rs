@@ -66,8 +66,8 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
                 .group
                 .read_records(ReadUncommitted, from, CHUNK_BYTES);
             let read = read.map_err(read_error)?;
-            for mut run in read.batches {
-                while let Ok(batch) = Batch::split_off(&mut run) {
+            for mut slice in read.batches {
+                while let Ok(batch) = Batch::split_off(&mut slice) {
                     largest = largest.max(largest_in_batch(&batch, ends.log_start));
                 }
             }
@@ -119,8 +119,8 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
             }
             read => read.map_err(read_error)?,
         };
-        for run in read.batches {
-            if let Some(found) = first_in_run(run, wanted, log_start)? {
+        for slice in read.batches {
+            if let Some(found) = first_in_slice(slice, wanted, log_start)? {
                 return Ok(Some(found));
             }
         }
@@ -132,10 +132,10 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
     }
 }
 
-fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> TimestampLookup {
-    while !run.is_empty() {
+fn first_in_slice(mut slice: Bytes, wanted: Timestamp, log_start: Offset) -> TimestampLookup {
+    while !slice.is_empty() {
         // The log returns only whole, validated batches, so this fails only on a bug in the log.
-        let Ok(batch) = Batch::split_off(&mut run) else {
+        let Ok(batch) = Batch::split_off(&mut slice) else {
             return Ok(None);
         };
         if batch.header().max_timestamp() < wanted {

@@ -79,7 +79,7 @@ impl LocalPartition {
             let read =
                 (self.group.is_hot(from)).then(|| self.group.read_records(isolation, from, 1));
             let Some(Ok(read)) = read else { break };
-            match read.batches.first().map(|run| BatchHeader::parse(run)) {
+            match read.batches.first().map(|slice| BatchHeader::parse(slice)) {
                 Some(Ok(header)) if is_dense(&header) => {
                     return (header.base_offset().max(from), Some(header));
                 }
@@ -95,11 +95,11 @@ fn is_dense(header: &BatchHeader) -> bool {
     header.record_count() > header.last_offset_delta()
 }
 
-/// The first record at or after `from` in the runs of a read, with its batch's header. A record that cannot be decoded
-/// counts as found.
-fn first_record(runs: Vec<Bytes>, from: Offset) -> Option<(Offset, BatchHeader)> {
-    for mut run in runs {
-        while let Ok(batch) = Batch::split_off(&mut run) {
+/// The first record at or after `from` in the slices of a read, with its batch's header. A record that cannot be
+/// decoded counts as found.
+fn first_record(slices: Vec<Bytes>, from: Offset) -> Option<(Offset, BatchHeader)> {
+    for mut slice in slices {
+        while let Ok(batch) = Batch::split_off(&mut slice) {
             let header = *batch.header();
             let start = header.base_offset().max(from);
             let records = (!is_dense(&header)).then(|| Records::of(&batch, DECOMPRESSED_BYTES_MAX));

@@ -44,8 +44,8 @@ async fn next_moves(broker: &Broker, leaver: BrokerId) -> Result<(), ChangeError
             .partitions_on(replica)
             .filter(|(_, _, partition)| is_on_its_way(partition))
             .count();
-        let room = MOVES_AT_A_TIME.saturating_sub(under_way);
-        state.plan_decommission(leaver, &avoid, &limits, room)
+        let moves_max = MOVES_AT_A_TIME.saturating_sub(under_way);
+        state.plan_decommission(leaver, &avoid, &limits, moves_max)
     });
     if moves.is_empty() {
         return Ok(());

@@ -8,14 +8,14 @@ use parking_lot::RwLock;
 
 /// The broker id of each replica id, readable without the metadata's lock. The reconciler updates it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReplicaNames(Arc<RwLock<HashMap<ReplicaId, BrokerId>>>);
+pub(crate) struct BrokersByReplica(Arc<RwLock<HashMap<ReplicaId, BrokerId>>>);
 
-impl ReplicaNames {
+impl BrokersByReplica {
     pub(crate) fn broker(&self, replica: ReplicaId) -> Option<BrokerId> {
         self.0.read().get(&replica).copied()
     }
 
-    pub(crate) fn replace(&self, names: HashMap<ReplicaId, BrokerId>) {
-        *self.0.write() = names;
+    pub(crate) fn replace(&self, brokers: HashMap<ReplicaId, BrokerId>) {
+        *self.0.write() = brokers;
     }
 }

@@ -20,7 +20,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
-            () = broker.partitions.damage_met.notified() => {}
+            () = broker.partitions.damage_found.notified() => {}
             () = broker.wait_for_shutdown() => return,
         }
         for Located { topic, partition } in broker.partitions.open() {
@@ -80,7 +80,7 @@ impl Broker {
         if found.is_ok_and(|found| others(found).is_empty()) {
             return error;
         }
-        self.partitions.damage_met.notify_one();
+        self.partitions.damage_found.notify_one();
         FetchError::Partition(PartitionError::BeingRepaired {
             leader: None,
             damage: error.explain(topic, partition),

@@ -10,7 +10,7 @@ use model::{Durability, Offset, PartitionIndex, ReplicaId, TopicName};
 use parking_lot::Mutex;
 use replication::{GroupStatus, LogGroup, LogSettings, ReadIndexError};
 
-use super::ReplicaNames;
+use super::BrokersByReplica;
 use crate::list_offsets::KnownGaps;
 use crate::movement::RepairWait;
 use crate::stats::Traffic;
@@ -25,7 +25,7 @@ pub struct LocalPartition {
     /// The partition's Raft group, which holds its log.
     pub group: LogGroup,
     here: ReplicaId,
-    names: ReplicaNames,
+    brokers: BrokersByReplica,
     /// The durable end (exclusive) when the partition was opened.
     pub(crate) durable_at_start: Offset,
     /// Whether the last leader reported this replica in sync.
@@ -47,7 +47,7 @@ impl LocalPartition {
         partition: PartitionIndex,
         group: LogGroup,
         here: ReplicaId,
-        names: ReplicaNames,
+        brokers: BrokersByReplica,
         durability: Durability,
     ) -> Self {
         let durable_at_start = group.log().ends().durable_offset;
@@ -56,7 +56,7 @@ impl LocalPartition {
             partition,
             group,
             here,
-            names,
+            brokers,
             durable_at_start,
             kept_up: AtomicBool::new(false),
             traffic: Traffic::default(),
@@ -154,7 +154,7 @@ impl LocalPartition {
     pub(crate) fn not_leader(&self, leader: Option<ReplicaId>) -> PartitionError {
         let other = leader.filter(|leader| *leader != self.here);
         PartitionError::NotLeader {
-            leader: other.and_then(|leader| self.names.broker(leader)),
+            leader: other.and_then(|leader| self.brokers.broker(leader)),
         }
     }
 

@@ -14,7 +14,7 @@ pub(crate) struct ReconcilePlan {
     /// Local partitions that were deleted or moved away.
     pub(crate) close: Vec<(TopicId, PartitionIndex)>,
     /// Deleted topics.
-    pub(crate) gone: Vec<Arc<OpenTopic>>,
+    pub(crate) deleted: Vec<Arc<OpenTopic>>,
     /// Topics whose configs differ from those in force.
     pub(crate) configure: Vec<Arc<OpenTopic>>,
 }
@@ -53,7 +53,7 @@ pub(crate) fn plan(current: &TopicMap, wanted: Vec<Arc<Topic>>, here: ReplicaId)
             .is_some_and(|open| open.topic.id() == id);
         if !stays {
             plan.close.extend(local_partitions(&known.topic, here));
-            plan.gone.push(known.clone());
+            plan.deleted.push(known.clone());
         }
     }
     plan.close.sort_unstable();

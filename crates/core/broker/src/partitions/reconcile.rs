@@ -32,7 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct Reconciler {
     /// Groups whose files are still to be deleted.
-    doomed: BTreeSet<(TopicId, PartitionIndex)>,
+    to_delete: BTreeSet<(TopicId, PartitionIndex)>,
     /// The groups that had files at the start.
     stored: BTreeSet<(TopicId, PartitionIndex)>,
     /// Whether `find_leftovers` has run.
@@ -110,17 +110,17 @@ impl Reconciler {
         for topic in &plan.configure {
             configure(topic);
         }
-        for topic in &plan.gone {
+        for topic in &plan.deleted {
             forget(broker, topic);
         }
-        self.doomed.extend(plan.close);
-        self.spare_returned(broker, &local).await;
+        self.to_delete.extend(plan.close);
+        self.cancel_deletions(broker, &local).await;
         // Pace the opens only after the first pass of a registered broker. Partitions that were created while this
         // broker was down already have leaders, and must not delay its start.
         let is_paced = self.leftovers_found;
         if is_registered {
             self.find_leftovers(&local);
-            self.delete_doomed(broker).await;
+            self.delete_scheduled(broker).await;
         } else {
             opening.retain(|wanted| self.stored.contains(&wanted.group()));
         }
@@ -130,21 +130,21 @@ impl Reconciler {
             .partitions
             .reconciled
             .send_if_modified(|reconciled| std::mem::replace(reconciled, applied) != applied);
-        let is_done = opened && reported && self.doomed.is_empty();
+        let is_done = opened && reported && self.to_delete.is_empty();
         self.is_current = is_done && is_registered;
         is_done
     }
 
     /// Cancels the deletion of partitions that moved back, and closes their groups so that they reopen normally.
-    async fn spare_returned(
+    async fn cancel_deletions(
         &mut self,
         broker: &Broker,
         local: &BTreeSet<(TopicId, PartitionIndex)>,
     ) {
-        let returned: Vec<_> = self.doomed.intersection(local).copied().collect();
+        let returned: Vec<_> = self.to_delete.intersection(local).copied().collect();
         for (topic, partition) in returned {
             broker.replication.close_log_group(topic, partition).await;
-            self.doomed.remove(&(topic, partition));
+            self.to_delete.remove(&(topic, partition));
         }
     }
 
@@ -152,7 +152,7 @@ impl Reconciler {
     fn find_leftovers(&mut self, local: &BTreeSet<(TopicId, PartitionIndex)>) {
         if !std::mem::replace(&mut self.leftovers_found, true) {
             let stored = std::mem::take(&mut self.stored);
-            self.doomed
+            self.to_delete
                 .extend(stored.into_iter().filter(|group| !local.contains(group)));
         }
     }
@@ -186,7 +186,7 @@ fn forget(broker: &Broker, topic: &OpenTopic) {
     }
 }
 
-/// Publishes the broker list to the name cache and the peer connections.
+/// Publishes the broker list to [`super::BrokersByReplica`] and the peer connections.
 fn publish_brokers(broker: &Broker) {
     let brokers: Vec<BrokerAddress> = broker.state(|state| {
         let brokers = state.brokers().map(|broker| BrokerAddress {
@@ -197,10 +197,10 @@ fn publish_brokers(broker: &Broker) {
         });
         brokers.collect()
     });
-    let names: HashMap<_, _> = brokers
+    let by_replica: HashMap<_, _> = brokers
         .iter()
         .map(|known| (known.replica, known.broker))
         .collect();
-    broker.partitions.names.replace(names);
+    broker.partitions.brokers.replace(by_replica);
     broker.gossip.brokers_changed(brokers);
 }

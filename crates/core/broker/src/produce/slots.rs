@@ -162,7 +162,7 @@ impl<L> ResultSlots<L> {
 
     /// Records a batch's result, unless its slot is already done.
     pub(super) fn finish(&self, at: SlotPosition, result: BatchOutcome) {
-        self.settle(at, |_| Some(result));
+        self.complete(at, |_| Some(result));
     }
 
     /// Records that the caller answered a batch, optionally with a new label. The first answer wins.
@@ -179,7 +179,7 @@ impl<L> ResultSlots<L> {
         }
     }
 
-    fn settle(
+    fn complete(
         &self,
         at: SlotPosition,
         result: impl FnOnce(&ResultSlotState) -> Option<BatchOutcome>,
@@ -384,7 +384,7 @@ impl<L> SlotQueue<L> {
 
 impl<L: Send + 'static> AnswerSink for ResultSlots<L> {
     fn answer(&self, tag: u64, outcome: ProduceOutcome) {
-        self.settle(SlotPosition(tag), |state| match state {
+        self.complete(SlotPosition(tag), |state| match state {
             ResultSlotState::Proposed(proposed) => Some(result_of(proposed, outcome)),
             ResultSlotState::Submitted | ResultSlotState::Done(_) => None,
         });

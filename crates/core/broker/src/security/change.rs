@@ -18,7 +18,7 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::Caller;
-use super::marks::{MarkCounts, remove_marks};
+use super::marks::{RuleCountCorrection, remove_topics_only_marks};
 use crate::state::{LEADER_RETRY, LEADER_WAIT_MAX};
 use crate::{Broker, ChangeError, Formation};
 
@@ -80,11 +80,11 @@ impl Broker {
                 return Err(AccessChangeError::CannotClose { obstacles });
             }
         }
-        let marks = match &mut change {
+        let correction = match &mut change {
             AccessChange::UpdateRules { add, remove } => {
-                remove_marks(&self.access_state(), add, remove)
+                remove_topics_only_marks(&self.access_state(), add, remove)
             }
-            _ => MarkCounts::default(),
+            _ => RuleCountCorrection::default(),
         };
         let mut audit = AccessChangeAudit {
             caller,
@@ -97,7 +97,7 @@ impl Broker {
             Err(ChangeError::OutcomeUnknown) => {}
             _ => audit.lines.clear(),
         }
-        Ok(marks.correct(outcome?))
+        Ok(correction.apply_to(outcome?))
     }
 
     /// Waits up to 2 s until the other brokers have applied every change so far. Logs and returns those that have not

@@ -169,7 +169,7 @@ impl HeaderLogins {
             }
             Err(failure) => failure,
         };
-        let may_pass = matches!(failure.error, LoginError::Rejected { .. });
+        let is_transient = matches!(failure.error, LoginError::Rejected { .. });
         let (error, finding) = security.login_failed(&self.origin, "authorization header", failure);
         if error != LoginError::Busy {
             self.known.lock().bad = Some(BadHeader {
@@ -177,7 +177,7 @@ impl HeaderLogins {
                 error: error.clone(),
                 finding,
                 stamp,
-                until: may_pass.then(|| Instant::now() + REJECTED_FOR),
+                until: is_transient.then(|| Instant::now() + REJECTED_FOR),
             });
         }
         Err(error)

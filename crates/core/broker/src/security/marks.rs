@@ -21,15 +21,15 @@ impl Broker {
 
 /// Corrections to the counts of added and removed rules, so that a rule and its mark count as one rule.
 #[derive(Default)]
-pub(super) struct MarkCounts {
+pub(super) struct RuleCountCorrection {
     added: u64,
     removed: u64,
     /// Rules that stay and lose their mark.
     widened: u64,
 }
 
-impl MarkCounts {
-    pub(super) fn correct(&self, changed: AccessChanged) -> AccessChanged {
+impl RuleCountCorrection {
+    pub(super) fn apply_to(&self, changed: AccessChanged) -> AccessChanged {
         AccessChanged {
             added: changed.added.saturating_sub(self.added) + self.widened,
             removed: changed.removed.saturating_sub(self.removed),
@@ -38,12 +38,12 @@ impl MarkCounts {
 }
 
 /// Extends `remove` with the stored mark of each rule that is removed, or that is added without its mark.
-pub(super) fn remove_marks(
+pub(super) fn remove_topics_only_marks(
     state: &AccessState,
     add: &[AccessRule],
     remove: &mut Vec<AccessRule>,
-) -> MarkCounts {
-    let mut counts = MarkCounts::default();
+) -> RuleCountCorrection {
+    let mut counts = RuleCountCorrection::default();
     let add: BTreeSet<&AccessRule> = add.iter().collect();
     let named: BTreeSet<&AccessRule> = remove.iter().chain(add.iter().copied()).collect();
     let mut marks = Vec::new();

@@ -67,7 +67,7 @@ fn of_grantee(state: &AccessState, grantee: &Grantee, has_issuer: bool) -> Optio
 
 fn of_rule(state: &AccessState, rule: &AccessRule) -> Option<String> {
     if rule.is_topics_only_mark() {
-        return of_mark(state, rule);
+        return of_topics_only_mark(state, rule);
     }
     if let Some(flaw) = rule.flaw() {
         return Some(format!("the rule \"{rule}\" has no effect: {flaw}"));
@@ -84,7 +84,7 @@ fn of_rule(state: &AccessState, rule: &AccessRule) -> Option<String> {
 
 /// Warns of a topics-only mark whose rule is gone, which happens when an older broker removes the rule. No list shows
 /// the mark, yet it may keep anonymous clients admitted.
-fn of_mark(state: &AccessState, mark: &AccessRule) -> Option<String> {
+fn of_topics_only_mark(state: &AccessState, mark: &AccessRule) -> Option<String> {
     let name = WILDCARD.to_owned();
     if state.has_rule(&AccessRule {
         name,

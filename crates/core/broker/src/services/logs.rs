@@ -47,7 +47,7 @@ pub struct LogAddress {
 /// Committed batches, without markers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LogExcerpt {
-    /// Runs of whole batches. The first may begin before the offset that was asked for.
+    /// Slices of whole batches. The first batch may begin before the offset that was asked for.
     #[serde(skip)]
     pub batches: Vec<Bytes>,
     /// Where the next read begins.
@@ -376,7 +376,7 @@ async fn append(
     parts: &[Bytes],
     terms: AppendTerms,
 ) -> LogCallResult {
-    let (offset, priority, ticket) = match terms {
+    let (offset, priority, verdict) = match terms {
         AppendTerms::At {
             offset,
             is_freeing: true,
@@ -396,7 +396,7 @@ async fn append(
         id: Some(log.id),
         partition: log.partition,
         offset,
-        transaction: ticket.as_ref(),
+        transaction: verdict.as_ref(),
     };
     let (mut session, mut results) = broker.produce_session::<()>();
     session.set_priority(priority);

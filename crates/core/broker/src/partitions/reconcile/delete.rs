@@ -17,28 +17,28 @@ use crate::Broker;
 const ASKED_AT_A_TIME: usize = 1_000;
 
 impl Reconciler {
-    pub(super) async fn delete_doomed(&mut self, broker: &Broker) {
-        if self.doomed.is_empty() {
+    pub(super) async fn delete_scheduled(&mut self, broker: &Broker) {
+        if self.to_delete.is_empty() {
             return;
         }
         let at_a_time = broker.settings().parallel_opens_max.max(1);
-        stream::iter(&self.doomed)
+        stream::iter(&self.to_delete)
             .for_each_concurrent(at_a_time, |(topic, partition)| {
                 broker.replication.close_log_group(*topic, *partition)
             })
             .await;
-        let doomed: Vec<_> = std::mem::take(&mut self.doomed).into_iter().collect();
-        for some in doomed.chunks(ASKED_AT_A_TIME) {
-            let Some(gone) = confirm(broker, some).await else {
-                self.doomed.extend(some);
+        let to_delete: Vec<_> = std::mem::take(&mut self.to_delete).into_iter().collect();
+        for some in to_delete.chunks(ASKED_AT_A_TIME) {
+            let Some(confirmed) = confirm(broker, some).await else {
+                self.to_delete.extend(some);
                 continue;
             };
-            let kept = stream::iter(gone)
+            let kept = stream::iter(confirmed)
                 .map(|(topic, partition)| delete(broker, topic, partition))
                 .buffer_unordered(at_a_time)
                 .filter_map(|kept| async move { kept });
             let kept: Vec<_> = kept.collect().await;
-            self.doomed.extend(kept);
+            self.to_delete.extend(kept);
         }
     }
 }
@@ -47,9 +47,9 @@ impl Reconciler {
 /// will soon appear in the local metadata.
 async fn confirm(
     broker: &Broker,
-    doomed: &[(TopicId, PartitionIndex)],
+    to_delete: &[(TopicId, PartitionIndex)],
 ) -> Option<Vec<(TopicId, PartitionIndex)>> {
-    let partitions = doomed.iter().map(|(topic, partition)| TopicIdPartition {
+    let partitions = to_delete.iter().map(|(topic, partition)| TopicIdPartition {
         topic: *topic,
         partition: *partition,
     });
@@ -64,7 +64,7 @@ async fn confirm(
         }
         Ok(_) => None,
         Err(error) => {
-            tracing::warn!(partitions = doomed.len(), %error, "removal of partitions not confirmed, their files stay until the retry");
+            tracing::warn!(partitions = to_delete.len(), %error, "removal of partitions not confirmed, their files stay until the retry");
             None
         }
     }

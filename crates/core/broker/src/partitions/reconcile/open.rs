@@ -133,7 +133,7 @@ async fn open_as(broker: &Broker, wanted: &ToOpen, start: GroupStart) -> bool {
                 wanted.partition,
                 group,
                 here,
-                broker.partitions.names.clone(),
+                broker.partitions.brokers.clone(),
                 config.durability,
             ));
             // A replica that arrives at a ready broker is new or moving: it counts as in sync until a leader reports

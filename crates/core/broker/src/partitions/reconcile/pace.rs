@@ -25,10 +25,10 @@ const ELECTION_POLL: Duration = Duration::from_millis(10);
 pub(super) async fn open_all(broker: &Broker, mut opening: Vec<ToOpen>, is_paced: bool) -> bool {
     let at_a_time = broker.settings().parallel_opens_max.max(1);
     let opens = &Semaphore::new(at_a_time);
-    let window = at_a_time * ELECTIONS_PER_OPEN;
+    let electing_max = at_a_time * ELECTIONS_PER_OPEN;
     opening.sort_by_key(ToOpen::group);
-    // The last `window` partitions need not wait for their elections, because no partition is queued behind them.
-    let paced = usize::from(is_paced) * opening.len().saturating_sub(window);
+    // The last `electing_max` partitions need not wait for their elections, because no partition is queued behind them.
+    let paced = usize::from(is_paced) * opening.len().saturating_sub(electing_max);
     let open_one = |(at, wanted): (usize, ToOpen)| async move {
         let turn = opens.acquire().await;
         let is_done = open(broker, &wanted).await;
@@ -45,7 +45,7 @@ pub(super) async fn open_all(broker: &Broker, mut opening: Vec<ToOpen>, is_paced
     };
     stream::iter(opening.into_iter().enumerate())
         .map(open_one)
-        .buffer_unordered(window)
+        .buffer_unordered(electing_max)
         .fold(true, |all, is_done| async move { all && is_done })
         .await
 }

@@ -65,7 +65,11 @@ async fn a_partition_whose_only_disk_was_replaced_says_so_and_what_can_be_done()
         matches!(
             why,
             Some(At {
-                error: PartitionError::Lost { gone: 1, of: 1, .. },
+                error: PartitionError::Lost {
+                    replaced: 1,
+                    of: 1,
+                    ..
+                },
                 ..
             })
         )
@@ -101,7 +105,11 @@ async fn no_broker_that_is_to_stop_waits_for_a_partition_that_is_lost() {
         matches!(
             why,
             Some(At {
-                error: PartitionError::Lost { gone: 2, of: 3, .. },
+                error: PartitionError::Lost {
+                    replaced: 2,
+                    of: 3,
+                    ..
+                },
                 ..
             })
         )
