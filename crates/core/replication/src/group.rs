@@ -53,7 +53,9 @@ use crate::status::GroupStatus;
 
 pub(crate) use dormant::{Dormant, DormantPeer};
 pub(crate) use instance::{Instance, InstanceState, Instances};
-pub(crate) use newcomer::{Newcomer, SettledReplicas, forget_newcomer, mark_newcomer};
+pub(crate) use newcomer::{
+    EstablishedReplicas, Newcomer, create_newcomer_marker, remove_newcomer_marker,
+};
 pub(crate) use propose::{COMMAND_ENTRY_BYTES, apply_result, command_result};
 
 /// How long a batch waits for a newly elected leader to serve.
@@ -135,16 +137,16 @@ pub(crate) trait GroupOccupant: Send + Sync {
 impl RaftGroup {
     /// Opens the group's log, recovers it, and starts Raft on `home`.
     pub(crate) async fn open(
-        around: GroupContext,
+        context: GroupContext,
         home: Handle,
         opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Arc<Self>, OpenGroupError> {
-        let peers = around.peers.clone();
+        let peers = context.peers.clone();
         let id = opening.id;
-        let settings = around.settings.clone();
+        let settings = context.settings.clone();
         let replica = settings.replica;
-        let instances = Instances::open(around, &home, opening, machine).await?;
+        let instances = Instances::open(context, &home, opening, machine).await?;
         let instances = Arc::new(instances);
         let keeper = Keeper::new(instances.clone(), &settings);
         let leadership = keeper.leadership();

@@ -159,7 +159,7 @@ impl Keeper {
             let idle_time = idle.at(Instant::now());
             Box::pin(self.follow_instance(&raft, idle_time)).await;
             idle.end(idle_time, Instant::now());
-            self.instances.settled().await;
+            self.instances.wait_for_replacement().await;
             let next = self.instances.current();
             if next.is_some_and(|next| Arc::ptr_eq(&next, &raft)) {
                 return self.reason(Some(&raft));

@@ -376,8 +376,8 @@ impl LogGroup {
                 }
                 Err(error) => return Err(error),
             };
-            for mut run in fetched.batches {
-                while let Ok(batch) = Batch::split_off(&mut run) {
+            for mut chunk in fetched.batches {
+                while let Ok(batch) = Batch::split_off(&mut chunk) {
                     let header = batch.header();
                     if header.max_timestamp() >= wanted {
                         return Ok(Some((header.base_offset(), header.max_timestamp())));

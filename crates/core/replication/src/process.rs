@@ -117,7 +117,7 @@ pub fn random_u64() -> u64 {
     }
     #[cfg(feature = "testing")]
     if let Some(process) = simulated::current() {
-        return process.chance();
+        return process.random_u64();
     }
     let mut state = STATE.get();
     let number = split_mix(&mut state);

@@ -19,7 +19,8 @@ use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
 use crate::group::{
-    GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup, forget_newcomer, mark_newcomer,
+    GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup, create_newcomer_marker,
+    remove_newcomer_marker,
 };
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
@@ -39,7 +40,7 @@ use crate::state_group::{self, StateGroup, StateMachine};
 
 /// The groups of one data directory.
 pub struct Replication {
-    around: GroupContext,
+    context: GroupContext,
     cores: Arc<Cores>,
     next_core: AtomicUsize,
     /// openraft's configuration per slowdown factor.
@@ -74,7 +75,7 @@ impl Replication {
     ) -> Result<Arc<Self>, OpenReplicationError> {
         let votes = Arc::new(Votes::open(directory.disk().clone())?);
         let configs = Configs::new(&settings).map_err(OpenReplicationError::Settings)?;
-        let around = GroupContext {
+        let context = GroupContext {
             pace: Arc::new(CatchUpLimiter::new(settings.catch_up_bytes_per_second)),
             producers: ProducerBudget::new(settings.producers_max),
             pulses: Pulses::open(peers.clone(), &settings),
@@ -89,7 +90,7 @@ impl Replication {
             peers,
         };
         Ok(Arc::new(Self {
-            around,
+            context,
             cores,
             next_core: AtomicUsize::new(0),
             slow: Mutex::default(),
@@ -107,12 +108,12 @@ impl Replication {
     }
 
     pub(crate) fn peers(&self) -> &dyn Peers {
-        &*self.around.peers
+        &*self.context.peers
     }
 
     /// The settings in force.
     pub fn settings(&self) -> &ReplicationSettings {
-        &self.around.settings
+        &self.context.settings
     }
 
     /// Free bytes on the disk, if known.
@@ -122,11 +123,11 @@ impl Replication {
 
     /// Limits catch-up traffic of replica moves, in bytes per second; `None` removes the limit.
     pub fn throttle(&self, bytes_per_second: Option<u64>) {
-        self.around.pace.set_throttle(bytes_per_second);
+        self.context.pace.set_throttle(bytes_per_second);
     }
 
     pub(crate) fn directory(&self) -> &Arc<LogDirectory> {
-        &self.around.directory
+        &self.context.directory
     }
 
     /// The cores that the groups live on.
@@ -155,10 +156,10 @@ impl Replication {
             settings,
             start,
         };
-        let around = self.context_for(neighbours)?;
+        let context = self.context_for(neighbours)?;
         let factory = self.attached.get().copied();
         let machine = factory.map_or_else(Machine::partition, Machine::partition_with);
-        let group = self.open_group(around, opening, machine);
+        let group = self.open_group(context, opening, machine);
         Ok(LogGroup::new(group.await?))
     }
 
@@ -177,9 +178,9 @@ impl Replication {
             Some(Some(group)) => group.stop().await,
             None => {}
         }
-        let around = self.around.clone();
+        let context = self.context.clone();
         let directory = path.clone();
-        let remove = move || remove_files(&around, &directory, &key);
+        let remove = move || remove_files(&context, &directory, &key);
         let removed = process::blocking(remove).await;
         let mut groups = self.groups.lock();
         groups.open.remove(&path);
@@ -223,8 +224,8 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = self.recovering_log(topic, partition, settings, others);
-        self.repair_group(what, suspects).await;
+        let recovering = self.recovering_log(topic, partition, settings, others);
+        self.repair_group(recovering, suspects).await;
     }
 
     /// Like [`Replication::repair_log_group`], for the state group number `id` at `state/<name>`.
@@ -236,12 +237,12 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = self.recovering_state(id, name, others);
-        self.repair_group(what, suspects).await;
+        let recovering = self.recovering_state(id, name, others);
+        self.repair_group(recovering, suspects).await;
     }
 
-    async fn repair_group(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
-        let path = what.path.clone();
+    async fn repair_group(&self, recovering: RecoveringReplica, suspects: Vec<PathBuf>) {
+        let path = recovering.path.clone();
         // Nothing may open the log before the repair does: its recorded durable end may not be on disk yet.
         let Some(open) = self.claim_slot(&path) else {
             return;
@@ -249,7 +250,7 @@ impl Replication {
         if let Some(group) = open {
             group.stop().await;
         }
-        let directory = self.around.directory.clone();
+        let directory = self.context.directory.clone();
         let released = path.clone();
         // Current readers can continue: their open files stay unchanged.
         let release = move || directory.release_log(&released);
@@ -263,7 +264,7 @@ impl Replication {
         }
         groups.open.insert(path, Some(task.clone()));
         // Under the lock, so that a concurrent stop finds the task started.
-        task.begin(what, suspects, free);
+        task.begin(recovering, suspects, free);
     }
 
     /// Starts the background readmission of a replica in doubt since run `since`, after opening it returned
@@ -277,15 +278,15 @@ impl Replication {
         others: OtherReplicas,
         (since, accepted): (u64, u64),
     ) {
-        let what = self.recovering_log(topic, partition, settings, others);
-        self.readmit_group(what, DoubtTask::new(since, accepted));
+        let recovering = self.recovering_log(topic, partition, settings, others);
+        self.readmit_group(recovering, DoubtTask::new(since, accepted));
     }
 
     /// Like [`Replication::readmit_log_group`], for the state group number `id` at `state/<name>`. Only damage to the
     /// append journal puts a state group in doubt, and its loss is never accepted.
     pub fn readmit_state_group(&self, id: u16, name: &str, others: OtherReplicas, since: u64) {
-        let what = self.recovering_state(id, name, others);
-        self.readmit_group(what, DoubtTask::new(since, 0));
+        let recovering = self.recovering_state(id, name, others);
+        self.readmit_group(recovering, DoubtTask::new(since, 0));
     }
 
     fn recovering_log(
@@ -296,7 +297,7 @@ impl Replication {
         others: OtherReplicas,
     ) -> RecoveringReplica {
         RecoveringReplica {
-            context: self.around.clone(),
+            context: self.context.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },
             path: log_path(topic, partition),
@@ -308,7 +309,7 @@ impl Replication {
 
     fn recovering_state(&self, id: u16, name: &str, others: OtherReplicas) -> RecoveringReplica {
         RecoveringReplica {
-            context: self.around.clone(),
+            context: self.context.clone(),
             home: self.next_home(),
             group: GroupId::State(id),
             path: state_path(name),
@@ -318,8 +319,8 @@ impl Replication {
         }
     }
 
-    fn readmit_group(&self, what: RecoveringReplica, task: Arc<DoubtTask>) {
-        let path = what.path.clone();
+    fn readmit_group(&self, recovering: RecoveringReplica, task: Arc<DoubtTask>) {
+        let path = recovering.path.clone();
         let free = self.frees(path.clone());
         let readmitted = self.groups.clone();
         let key = path.clone();
@@ -329,7 +330,7 @@ impl Replication {
         }
         groups.open.insert(path, Some(task.clone()));
         // Under the lock, so that a concurrent stop finds the task started.
-        task.begin(what, move |ended| {
+        task.begin(recovering, move |ended| {
             if ended == DoubtEnded::Readmitted {
                 readmitted.lock().readmitted.insert(key);
             }
@@ -394,7 +395,7 @@ impl Replication {
         };
         let machine = Arc::new(RwLock::new(machine));
         let commands = Machine::commands(machine.clone());
-        let group = self.open_group(self.around.clone(), opening, commands);
+        let group = self.open_group(self.context.clone(), opening, commands);
         Ok(StateGroup::new(group.await?, machine))
     }
 
@@ -408,26 +409,26 @@ impl Replication {
             open.collect()
         };
         join_all(open.iter().map(|group| group.stop())).await;
-        self.around.pulses.close();
+        self.context.pulses.close();
     }
 
     /// The group context, with intervals stretched for `neighbours` groups.
     fn context_for(&self, neighbours: u64) -> Result<GroupContext, OpenGroupError> {
-        let mut around = self.around.clone();
+        let mut context = self.context.clone();
         let slower = settings::slowdown_factor(neighbours);
         if slower > 1 {
-            around.settings.heartbeat_interval *= slower;
-            around.settings.election_timeout *= slower;
-            around.configs = match self.slow.lock().entry(slower) {
+            context.settings.heartbeat_interval *= slower;
+            context.settings.election_timeout *= slower;
+            context.configs = match self.slow.lock().entry(slower) {
                 Entry::Occupied(known) => known.get().clone(),
                 Entry::Vacant(new) => {
-                    let slow = Configs::new(&around.settings);
+                    let slow = Configs::new(&context.settings);
                     let slow = slow.map_err(|reason| OpenGroupError::Raft { reason })?;
                     new.insert(slow).clone()
                 }
             };
         }
-        Ok(around)
+        Ok(context)
     }
 
     /// Claims the group's slot and opens the group. Boxed, so that openraft's code is compiled once in this crate and
@@ -435,7 +436,7 @@ impl Replication {
     #[boxed]
     async fn open_group(
         &self,
-        around: GroupContext,
+        context: GroupContext,
         opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Arc<RaftGroup>, OpenGroupError> {
@@ -452,7 +453,7 @@ impl Replication {
             }
             groups.open.insert(path.clone(), None);
         }
-        let opened = RaftGroup::open(around, self.next_home(), opening, machine).await;
+        let opened = RaftGroup::open(context, self.next_home(), opening, machine).await;
         let mut groups = self.groups.lock();
         match &opened {
             Ok(group) => drop(groups.open.insert(path, Some(group.clone()))),
@@ -483,18 +484,18 @@ pub(crate) fn state_key(name: &str) -> Vec<u8> {
 
 /// Deletes a group's files. The vote goes last, because a log without a vote looks like a replica that lost its vote.
 /// Blocks.
-fn remove_files(around: &GroupContext, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
+fn remove_files(context: &GroupContext, path: &Path, key: &[u8]) -> Result<(), RemoveGroupError> {
     let io = |source| OpenLogError::Io {
         path: path.to_owned(),
         source,
     };
-    let disk = around.directory.disk();
+    let disk = context.directory.disk();
     // Mark the replica as a newcomer first. If it rejoins, files left by a crash here must not be mistaken for its
     // complete log.
-    mark_newcomer(&**disk, path).map_err(io)?;
-    around.directory.remove_log(path)?;
-    around.votes.forget(key)?;
-    let removed = forget_newcomer(&**disk, path).and_then(|()| match path.parent() {
+    create_newcomer_marker(&**disk, path).map_err(io)?;
+    context.directory.remove_log(path)?;
+    context.votes.forget(key)?;
+    let removed = remove_newcomer_marker(&**disk, path).and_then(|()| match path.parent() {
         Some(topic) if disk.list(topic)?.is_empty() => disk.remove_directory(topic),
         _ => Ok(()),
     });

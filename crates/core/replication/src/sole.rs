@@ -5,14 +5,14 @@
 //! proposer ─▶ SoleInbox ─▶ home core: decide, append ─▶ the log's callback ─▶ home core: apply, publish, answer
 //! ```
 //!
-//! A small batch that finds the writer idle is written on its proposer's core instead. One pass of a core over the
-//! inbox, which appends new proposals and answers committed ones, is called a writer's *round*.
+//! A small batch that finds the writer idle is written on its proposer's core instead. In one *pass* over the
+//! inbox, a core appends the new proposals and answers the committed ones.
 //!
 //! The writer and a Raft instance never run together. The writer opens when an elected instance has applied its whole
 //! log and shut down, and is drained before the next one starts. To Raft, the leader has kept its term.
 
 mod cores;
-mod rounds;
+mod entries;
 
 use std::mem;
 use std::sync::{Arc, Weak};
@@ -29,7 +29,7 @@ use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::raft::shared::GroupShared;
 
 pub(crate) use cores::SoleCore;
-use rounds::SoleRounds;
+use entries::SoleEntries;
 
 /// Limit on the wait for a drain. A drain blocks the log purge, so it must end even if its entries wait for disk space.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -38,9 +38,9 @@ pub(crate) struct SoleWriter {
     core: Arc<SoleCore>,
     /// Weak, so that a stopped writer does not keep the log open.
     shared: Weak<GroupShared>,
-    /// The entries in flight; `None` while the writer is closed or hibernates. The lock is held for a whole round, and
+    /// The entries in flight; `None` while the writer is closed or hibernates. The lock is held for a whole pass, and
     /// is taken before `inbox`.
-    rounds: Mutex<Option<Box<SoleRounds>>>,
+    entries: Mutex<Option<Box<SoleEntries>>>,
     inbox: Mutex<SoleInbox>,
     /// Notified when the writer wakes, is drained or stops.
     changed: Notify,
@@ -57,10 +57,10 @@ struct SoleInbox {
     unanswered: usize,
     /// The end of the entries that the log has acknowledged.
     committed: LogIndex,
-    /// The proposer's core, if it runs the round instead of the home core. It does so for a lone small batch, and for
-    /// the proposals that join that round.
+    /// The proposer's core, if it runs the pass instead of the home core. It does so for a lone small batch, and for
+    /// the proposals that join that pass.
     guest_core: Option<Arc<SoleCore>>,
-    /// Whether the writer is queued on a core, or its round is running.
+    /// Whether the writer is queued on a core, or its pass is running.
     is_scheduled: bool,
     is_awake: bool,
     /// Why nothing more is written.
@@ -73,7 +73,7 @@ impl SoleWriter {
         Arc::new(Self {
             core,
             shared: Arc::downgrade(shared),
-            rounds: Mutex::default(),
+            entries: Mutex::default(),
             inbox: Mutex::default(),
             changed: Notify::new(),
         })
@@ -150,13 +150,13 @@ impl SoleWriter {
 
     /// Stops for good. Nothing is appended or applied after this returns; pending proposals have an unknown outcome.
     pub(crate) fn stop(&self, reason: &str) {
-        let mut rounds = self.rounds.lock();
+        let mut entries = self.entries.lock();
         let proposals = {
             let mut inbox = self.inbox.lock();
             inbox.stopped.get_or_insert_with(|| reason.into());
             mem::take(&mut inbox.proposals)
         };
-        *rounds = None;
+        *entries = None;
         answer_all(proposals, &WriteOutcome::Unknown);
         self.changed.notify_waiters();
     }
@@ -184,14 +184,14 @@ impl SoleWriter {
 
     /// Frees the memory that only a busy writer needs, unless proposals are pending.
     fn hibernate(&self) {
-        let mut rounds = self.rounds.lock();
+        let mut entries = self.entries.lock();
         let mut inbox = self.inbox.lock();
         if inbox.unanswered > 0 || !mem::take(&mut inbox.is_awake) {
             return;
         }
         inbox.proposals = Vec::new();
         drop(inbox);
-        *rounds = None;
+        *entries = None;
         if let Some(shared) = self.shared.upgrade() {
             shared.hibernate();
         }
@@ -217,7 +217,7 @@ impl SoleWriter {
         }
     }
 
-    /// The log's callback, which may run inside a round or under the log's locks.
+    /// The log's callback, which may run inside a pass or under the log's locks.
     fn on_durable(self: &Arc<Self>, end: LogIndex, outcome: Result<(), SyncFailed>) {
         let mut inbox = self.inbox.lock();
         match outcome {
@@ -232,9 +232,9 @@ impl SoleWriter {
     }
 
     /// Appends the new proposals and answers the committed ones. After an error the caller must stop the writer.
-    fn run_round(self: &Arc<Self>) -> Result<(), Arc<str>> {
+    fn run_pass(self: &Arc<Self>) -> Result<(), Arc<str>> {
         let text = |error: std::io::Error| Arc::from(error.to_string());
-        let mut rounds = self.rounds.lock();
+        let mut entries = self.entries.lock();
         let mut inbox = self.inbox.lock();
         inbox.check_runs()?;
         // Without proposals, a Raft instance may have taken over.
@@ -249,10 +249,10 @@ impl SoleWriter {
         proposals.append(&mut inbox.proposals);
         let are_transient = inbox.are_transient;
         drop(inbox);
-        let rounds = rounds.get_or_insert_with(|| Box::new(SoleRounds::new(shared)));
+        let entries = entries.get_or_insert_with(|| Box::new(SoleEntries::new(shared)));
         if !proposals.is_empty() {
             let this = Arc::downgrade(self);
-            let appended = rounds.append(term, proposals, are_transient, move |end, outcome| {
+            let appended = entries.append(term, proposals, are_transient, move |end, outcome| {
                 if let Some(this) = this.upgrade() {
                     this.on_durable(end, outcome);
                 }
@@ -260,7 +260,7 @@ impl SoleWriter {
             appended.map_err(text)?;
         }
         let committed = self.inbox.lock().committed;
-        let answered = rounds.commit(committed).map_err(text)?;
+        let answered = entries.commit(committed).map_err(text)?;
         let mut inbox = self.inbox.lock();
         inbox.check_runs()?;
         inbox.unanswered -= answered;

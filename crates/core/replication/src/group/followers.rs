@@ -27,7 +27,7 @@ struct LaggingFollower {
 
 impl LaggingFollowers {
     /// Marks as out of sync the followers that have lagged without progress for `limit`, such as on a full disk.
-    fn mark_stalled(&self, followers: &mut [Follower], limit: Duration) {
+    fn flag_stalled(&self, followers: &mut [Follower], limit: Duration) {
         let mut lagging = self.0.lock();
         let before = std::mem::take(&mut *lagging);
         for follower in followers.iter_mut().filter(|it| it.lag > 0) {
@@ -52,7 +52,7 @@ impl RaftGroup {
     /// The other members; empty if this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
         let mut followers = self.followers_now();
-        (self.lagging).mark_stalled(&mut followers, self.settings.slow_follower_timeout);
+        (self.lagging).flag_stalled(&mut followers, self.settings.slow_follower_timeout);
         followers
     }
 

@@ -186,7 +186,7 @@ impl Instances {
             && shared.last_applied() == Some(last)
             && shared.log.ends().last.map(to_raft) == Some(last)
             && shared.log.failed().is_none()
-            && shared.newcomer.is_settled()
+            && shared.newcomer.is_established()
             && shared.waiting.is_empty()
     }
 }

@@ -104,30 +104,30 @@ pub(super) struct InstanceFactory {
 impl Instances {
     /// Opens what the group has on disk, and starts the first instance.
     pub(super) async fn open(
-        around: GroupContext,
+        context: GroupContext,
         home: &Handle,
         opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Self, OpenGroupError> {
-        let HomeCore { tasks, sole_core } = around.home_cores.of(home);
+        let HomeCore { tasks, sole_core } = context.home_cores.of(home);
         let starter = InstanceFactory {
             tasks,
             group: opening.id,
-            configs: around.configs.clone(),
-            replica: around.settings.replica,
-            peers: around.peers.clone(),
+            configs: context.configs.clone(),
+            replica: context.settings.replica,
+            peers: context.peers.clone(),
             machines: TaskTracker::new(),
         };
         let stands_first = match &opening.start {
             GroupStart::Found(voters) => voters.first() == Some(&starter.replica),
             GroupStart::Join => false,
         };
-        let election_timeout = around.settings.election_timeout;
-        let ticks = Ticks::new(&around.settings);
-        let pulses = around.pulses.clone();
-        let campaigns = around.campaigns.clone();
-        let installing = around.installing.clone();
-        let open = move || open_shared(&around, opening, machine);
+        let election_timeout = context.settings.election_timeout;
+        let ticks = Ticks::new(&context.settings);
+        let pulses = context.pulses.clone();
+        let campaigns = context.campaigns.clone();
+        let installing = context.installing.clone();
+        let open = move || open_shared(&context, opening, machine);
         let OpenedGroup { shared, hibernates } =
             process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.last_applied();
@@ -221,7 +221,7 @@ impl Instances {
     }
 
     /// Waits until no instance is being replaced.
-    pub(crate) async fn settled(&self) {
+    pub(crate) async fn wait_for_replacement(&self) {
         drop(self.replacing.lock().await);
     }
 

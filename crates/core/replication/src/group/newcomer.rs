@@ -30,7 +30,7 @@ pub(crate) struct Newcomer {
     marker: PathBuf,
     is_new: AtomicBool,
     /// Set once the marker is durably deleted.
-    settled: AtomicBool,
+    established: AtomicBool,
     forgetting: AtomicBool,
     /// Whether the group has stopped and no longer owns the marker. Locked while the marker is deleted.
     closed: Mutex<bool>,
@@ -40,13 +40,13 @@ impl Newcomer {
     /// Reads the marker of the group at `path`, creating it if the replica `joins`. Blocks.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path, joins: bool) -> io::Result<Self> {
         let marker = marker(path);
-        let is_marked = disk.exists(&marker)?;
-        if joins && !is_marked {
+        let has_marker = disk.exists(&marker)?;
+        if joins && !has_marker {
             create_file_durably(&*disk, &marker, b"")?;
         }
         Ok(Self {
-            is_new: AtomicBool::new(joins || is_marked),
-            settled: AtomicBool::new(!joins && !is_marked),
+            is_new: AtomicBool::new(joins || has_marker),
+            established: AtomicBool::new(!joins && !has_marker),
             forgetting: AtomicBool::new(false),
             closed: Mutex::new(false),
             disk,
@@ -60,8 +60,8 @@ impl Newcomer {
     }
 
     /// Whether the replica is durably a regular member: it has no marker, so a restart cannot make it a newcomer.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.settled.load(Ordering::Acquire)
+    pub(crate) fn is_established(&self) -> bool {
+        self.established.load(Ordering::Acquire)
     }
 
     /// Returns true if the replica has caught up and the caller must now call [`forget`](Self::forget). The replica's
@@ -77,7 +77,7 @@ impl Newcomer {
         if holds_all {
             self.is_new.store(false, Ordering::Release);
         }
-        holds_all && !self.is_settled() && !self.forgetting.swap(true, Ordering::AcqRel)
+        holds_all && !self.is_established() && !self.forgetting.swap(true, Ordering::AcqRel)
     }
 
     /// Deletes the marker in the background. If that fails, the next append tries again.
@@ -89,7 +89,7 @@ impl Newcomer {
                 let closed = there.closed.lock();
                 if !*closed {
                     remove_marker(&*there.disk, &there.marker)?;
-                    there.settled.store(true, Ordering::Release);
+                    there.established.store(true, Ordering::Release);
                 }
                 Ok::<_, io::Error>(())
             });
@@ -108,25 +108,25 @@ impl Newcomer {
 
 /// The replicas that have reported to this leader, in its term, that they are no longer newcomers.
 #[derive(Default)]
-pub(crate) struct SettledReplicas(Mutex<BTreeMap<ReplicaId, u64>>);
+pub(crate) struct EstablishedReplicas(Mutex<BTreeMap<ReplicaId, u64>>);
 
-impl SettledReplicas {
-    pub(crate) fn record(&self, replica: ReplicaId, term: u64, is_settled: bool) {
-        let mut said = self.0.lock();
-        match is_settled {
-            true => said.insert(replica, term),
-            false => said.remove(&replica),
+impl EstablishedReplicas {
+    pub(crate) fn record(&self, replica: ReplicaId, term: u64, is_established: bool) {
+        let mut reported = self.0.lock();
+        match is_established {
+            true => reported.insert(replica, term),
+            false => reported.remove(&replica),
         };
     }
 
-    pub(crate) fn is_settled(&self, replica: ReplicaId, term: u64) -> bool {
+    pub(crate) fn is_established(&self, replica: ReplicaId, term: u64) -> bool {
         self.0.lock().get(&replica) == Some(&term)
     }
 }
 
 /// Creates the newcomer marker before a group's files are deleted, because a partly deleted group may be reopened. Does
 /// nothing if the group has no files. Blocks.
-pub(crate) fn mark_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+pub(crate) fn create_newcomer_marker(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let marker = marker(path);
     if !disk.exists(path)? || disk.exists(&marker)? {
         return Ok(());
@@ -135,7 +135,7 @@ pub(crate) fn mark_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
 }
 
 /// Deletes a group's newcomer marker, if it has one. Blocks.
-pub(crate) fn forget_newcomer(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+pub(crate) fn remove_newcomer_marker(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     remove_marker(disk, &marker(path))
 }
 
@@ -203,14 +203,14 @@ mod tests {
             // It has entries by now, so that it does not join.
             assert!(open(&disk, false).is_new());
         }
-        forget_newcomer(&*disk.mount(), Path::new(GROUP)).unwrap();
+        remove_newcomer_marker(&*disk.mount(), Path::new(GROUP)).unwrap();
         disk.crash();
         assert!(!open(&disk, false).is_new());
-        forget_newcomer(&*disk.mount(), Path::new(GROUP)).unwrap();
+        remove_newcomer_marker(&*disk.mount(), Path::new(GROUP)).unwrap();
     }
 
     #[tokio::test]
-    async fn once_its_group_is_stopped_it_leaves_the_mark_alone() {
+    async fn once_its_group_is_stopped_it_leaves_the_marker_alone() {
         let disk = disk();
         let newcomer = open(&disk, true);
         let vote = Vote::new_committed(4, 1);
@@ -221,7 +221,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert!(disk.mount().exists(&marker(Path::new(GROUP))).unwrap());
-        assert!(!newcomer.is_settled());
+        assert!(!newcomer.is_established());
     }
 
     #[tokio::test]

@@ -28,16 +28,16 @@ pub(super) struct OpenedGroup {
 
 /// Opens the log and recovers its state.
 pub(super) fn open_shared(
-    around: &GroupContext,
+    context: &GroupContext,
     opening: OpenGroupSpec,
     machine: Machine,
 ) -> Result<OpenedGroup, OpenGroupError> {
-    let log = around
+    let log = context
         .directory
         .open_log(&opening.path, opening.settings.clone());
-    let log = log.map_err(|error| open_error(around, error))?;
+    let log = log.map_err(|error| open_error(context, error))?;
     let opened = log.clone();
-    let shared = open_contents(around, opening, machine, log);
+    let shared = open_contents(context, opening, machine, log);
     if shared.is_err() && opened.was_left_unsynced() {
         // The next open must learn of the unsynced tail too, because the vote may not have moved to a new term yet.
         opened.leave_unsynced();
@@ -46,7 +46,7 @@ pub(super) fn open_shared(
 }
 
 fn open_contents(
-    around: &GroupContext,
+    context: &GroupContext,
     opening: OpenGroupSpec,
     machine: Machine,
     log: Log,
@@ -55,7 +55,7 @@ fn open_contents(
         verify(&log)?;
     }
     let votes = GroupVotes {
-        votes: around.votes.clone(),
+        votes: context.votes.clone(),
         key: opening.key.into(),
     };
     let contents = |source| OpenGroupError::Contents { source };
@@ -65,19 +65,19 @@ fn open_contents(
     if let GroupStart::Found(voters) = &opening.start
         && is_untouched
     {
-        found(around, &log, voters)?;
+        found(context, &log, voters)?;
     }
     let joins = opening.start == GroupStart::Join && log.ends().last.is_none();
-    let disk = around.directory.disk().clone();
+    let disk = context.directory.disk().clone();
     let newcomer = Newcomer::open(disk, log.path(), joins).map_err(|source| {
         let path = log.path().to_owned();
-        open_error(around, OpenLogError::Io { path, source })
+        open_error(context, OpenLogError::Io { path, source })
     })?;
     if !has_voted && !newcomer.is_new() {
         refuse_forgotten_vote(&log)?;
     }
     let (mut applied, snapshot) = recover(&log, machine)?;
-    let replica = around.settings.replica;
+    let replica = context.settings.replica;
     let last_term = log.ends().last.map_or(0, |last| last.term.get());
     if vote.is_some_and(|vote| vote.leader_id.term < last_term) && !newcomer.is_new() {
         // Otherwise a leader of an earlier term could truncate committed entries.
@@ -112,10 +112,10 @@ fn open_contents(
     let shared = GroupShared::new(
         log,
         votes,
-        around.clock.clone(),
+        context.clock.clone(),
         applied,
         snapshot,
-        around.limits(),
+        context.limits(),
         newcomer,
     );
     let shared = shared.map_err(|failure| stopped_by(&opened, failure))?;
@@ -139,7 +139,7 @@ fn enter_term(
     loop {
         let saved = votes.votes.save(&votes.key, next, committed);
         match saved.map_err(PersistFailure::from) {
-            Err(PersistFailure::Passing(_)) if log.release_ballast() => {}
+            Err(PersistFailure::Transient(_)) if log.release_ballast() => {}
             saved => return saved.map_err(|failure| stopped_by(log, failure)),
         }
     }
@@ -207,7 +207,7 @@ fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
 }
 
 /// Writes the initial membership entry. It must be byte-identical on every replica, because no leader replicates it.
-fn found(around: &GroupContext, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
+fn found(context: &GroupContext, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
     let failed = |reason: String| OpenGroupError::Raft { reason };
     let members = membership::encode(&membership::of_voters(voters).map_err(failed)?);
     let never = Timestamp::from_millis(0);
@@ -217,24 +217,24 @@ fn found(around: &GroupContext, log: &Log, voters: &[ReplicaId]) -> Result<(), O
     appended.map_err(|error| failed(error.to_string()))?;
     log.sync().map_err(|error| match error.is_final {
         true => failed(error.to_string()),
-        false => OpenGroupError::NoSpace(no_space(around, log.path().to_owned())),
+        false => OpenGroupError::NoSpace(no_space(context, log.path().to_owned())),
     })
 }
 
 /// Reports a full disk separately, because it is retryable.
-fn open_error(around: &GroupContext, error: OpenLogError) -> OpenGroupError {
+fn open_error(context: &GroupContext, error: OpenLogError) -> OpenGroupError {
     match error {
         OpenLogError::Io { path, source } if source.kind() == ErrorKind::StorageFull => {
-            OpenGroupError::NoSpace(no_space(around, path))
+            OpenGroupError::NoSpace(no_space(context, path))
         }
         error => error.into(),
     }
 }
 
-fn no_space(around: &GroupContext, path: std::path::PathBuf) -> NoSpace {
+fn no_space(context: &GroupContext, path: std::path::PathBuf) -> NoSpace {
     NoSpace {
         needed: 1,
-        free: around.directory.disk().free_bytes().unwrap_or(0),
+        free: context.directory.disk().free_bytes().unwrap_or(0),
         kept_back: 0,
         path,
     }

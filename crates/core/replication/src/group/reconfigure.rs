@@ -173,7 +173,7 @@ impl RaftGroup {
         }
         // Forget that these replicas had caught up: any such report dates from before their removal, and is stale.
         for id in missing.keys().copied().map(ReplicaId::new) {
-            self.shared.links.settled.record(id, term, false);
+            self.shared.links.established.record(id, term, false);
         }
         Some(Step::Change(ChangeMembers::AddNodes(missing)))
     }
@@ -185,11 +185,11 @@ impl RaftGroup {
         followers: &[Follower],
         term: u64,
     ) -> Option<(ReplicaId, u64)> {
-        let is_settled = |replica| self.shared.links.settled.is_settled(replica, term);
+        let is_established = |replica| self.shared.links.established.is_established(replica, term);
         let lag_of = |replica: ReplicaId| {
             let known = followers.iter().find(|one| one.replica == replica);
             match known {
-                Some(one) if one.is_in_sync && is_settled(replica) => None,
+                Some(one) if one.is_in_sync && is_established(replica) => None,
                 Some(one) => Some(one.lag),
                 // The replica was just added and has not responded yet, so it counts as lacking the whole log.
                 None => Some(self.shared.log.ends().end_index.get()),

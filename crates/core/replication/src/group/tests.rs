@@ -64,8 +64,8 @@ pub(super) async fn open_as(
     disk: Arc<dyn Disk>,
     settings: LogSettings,
 ) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
-    let around = surroundings(disk);
-    let directory = around.directory.clone();
+    let context = context_on(disk);
+    let directory = context.directory.clone();
     let opening = OpenGroupSpec {
         id,
         path: Path::new("partitions/t/0").to_owned(),
@@ -73,12 +73,12 @@ pub(super) async fn open_as(
         settings,
         start: GroupStart::alone(ReplicaId::new(0)),
     };
-    let group = RaftGroup::open(around, home.clone(), opening, Machine::partition());
+    let group = RaftGroup::open(context, home.clone(), opening, Machine::partition());
     (directory, group.await.unwrap())
 }
 
 /// The context of replica 0, without peers.
-pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> GroupContext {
+pub(crate) fn context_on(disk: Arc<dyn Disk>) -> GroupContext {
     let clock = Arc::new(SimulatedClock::new(Timestamp::from_millis(1)));
     let limits = LogDirectorySettings::default();
     let settings = ReplicationSettings::new(ReplicaId::new(0));

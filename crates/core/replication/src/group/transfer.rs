@@ -31,9 +31,11 @@ impl RaftGroup {
     /// Like [`RaftGroup::transfer_leadership`]; the caller holds `changing`.
     pub(super) async fn hand_over(&self, to: ReplicaId) -> Result<(), TransferError> {
         // Waking takes only a moment, but a restart after a failed transfer may wait for disk space, hence the timeout.
-        let settled =
-            tokio::time::timeout(self.settings.heartbeat_interval, self.instances.settled());
-        if settled.await.is_err() {
+        let ready = tokio::time::timeout(
+            self.settings.heartbeat_interval,
+            self.instances.wait_for_replacement(),
+        );
+        if ready.await.is_err() {
             return Err(TransferError::Busy);
         }
         let term = self.serving_term().map_err(|error| match error {

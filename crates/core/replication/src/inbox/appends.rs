@@ -196,7 +196,7 @@ impl Appends {
         let instances = self.instances.clone();
         process::spawn(async move {
             let _counted = counted;
-            let told = FollowerPosition {
+            let position = FollowerPosition {
                 vote: heartbeat.vote,
                 matched: heartbeat.prev_log_id,
                 committed: heartbeat.leader_commit,
@@ -209,7 +209,7 @@ impl Appends {
                 Ok(result) => {
                     if result.is_ok() {
                         instances.ticks.heard(came, None);
-                        instances.shared.record_leader_commit(told, came);
+                        instances.shared.record_leader_commit(position, came);
                     }
                     reply.answer(appended(&instances.shared, result));
                 }
@@ -277,7 +277,8 @@ impl Appends {
     /// Ends the newcomer state once the replica has caught up.
     fn catch_up(&self, matched: Option<RaftLogId>, append: &InFlightAppend) {
         let newcomer = &self.shared.newcomer;
-        if !newcomer.is_settled() && newcomer.has_caught_up(matched, append.committed, &append.vote)
+        if !newcomer.is_established()
+            && newcomer.has_caught_up(matched, append.committed, &append.vote)
         {
             let log = self.shared.log.path().display();
             tracing::debug!(%log, "a newcomer has caught up");
@@ -346,7 +347,7 @@ impl Feed {
 /// The reply to an append.
 pub(super) fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) -> PeerReply {
     let appended = Appended {
-        is_settled: shared.newcomer.is_settled(),
+        is_established: shared.newcomer.is_established(),
         result,
     };
     PeerReply::of_head(wire::encode_appended(&appended))

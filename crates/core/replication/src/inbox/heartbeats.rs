@@ -46,7 +46,7 @@ pub(super) fn answer_repeat(
         // The reply may confirm a read, so the vote must be current. Checking the saved vote is enough, because Raft
         // does not act on a newer vote before it has begun to save it.
         && shared.keeps_vote(vote)
-        && shared.newcomer.is_settled()
+        && shared.newcomer.is_established()
         && shared.log.failed().is_none()
         && instances.ticks.takes_repeat(position);
     is_taken.then(|| {

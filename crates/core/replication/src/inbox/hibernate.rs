@@ -48,7 +48,7 @@ fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
     let position = FollowerPosition::level(asked.vote(), asked.last);
     let takes = |ticket| instances.ticks.takes_ticket(position, ticket);
     let is_held = shared.last_applied() == Some(asked.last)
-        && shared.newcomer.is_settled()
+        && shared.newcomer.is_established()
         && shared.keeps_vote(position.vote)
         && (instances.pulses.contact(asked.leader).accept(asked.ticket)).is_some_and(takes);
     match is_held {

@@ -90,15 +90,15 @@ impl FollowerReads {
 
 impl GroupShared {
     /// Notes the commit index of an accepted request that arrived at `at`.
-    pub(crate) fn record_leader_commit(&self, told: FollowerPosition, at: Instant) {
+    pub(crate) fn record_leader_commit(&self, position: FollowerPosition, at: Instant) {
         // A new leader may not know everything that is committed until it has committed an entry of its own term.
-        if told
+        if position
             .committed
-            .is_some_and(|it| *it.leader_id == told.vote.leader_id.term)
+            .is_some_and(|it| *it.leader_id == position.vote.leader_id.term)
         {
             let applied = self.last_applied();
             let commits = &self.links.follower_reads.commits;
-            commits.lock().record(told.committed, at, applied);
+            commits.lock().record(position.committed, at, applied);
         }
     }
 }
@@ -113,8 +113,8 @@ impl LogGroup {
             None => {
                 let applied = shared.last_applied();
                 let commits = &shared.links.follower_reads.commits;
-                let told = commits.lock().current_at(applied);
-                told.max(group.instances.ticks.pulsed_at())
+                let applied_at = commits.lock().current_at(applied);
+                applied_at.max(group.instances.ticks.pulsed_at())
             }
         };
         current_at.is_some_and(|at| at.elapsed() < group.instances.lease())

@@ -30,7 +30,7 @@ pub struct SimulatedProcess {
 
 #[derive(Debug)]
 struct Inner {
-    chance: u64,
+    random_state: u64,
     paused: bool,
     killed: bool,
     /// Tasks woken during a pause.
@@ -46,7 +46,7 @@ impl SimulatedProcess {
     /// called.
     pub fn new(seed: u64) -> Self {
         let inner = Inner {
-            chance: seed,
+            random_state: seed,
             paused: false,
             killed: false,
             waiting: Vec::new(),
@@ -126,7 +126,7 @@ impl SimulatedProcess {
             let mut inner = self.inner.lock();
             let Range { start, end } = inner.device_delay;
             let micros = u64::try_from(end.saturating_sub(start).as_micros()).unwrap_or(u64::MAX);
-            start + Duration::from_micros(inner.chance() % micros.max(1))
+            start + Duration::from_micros(inner.random_u64() % micros.max(1))
         };
         if delay > Duration::ZERO {
             tokio::time::sleep(delay).await;
@@ -140,14 +140,14 @@ impl SimulatedProcess {
         outcome
     }
 
-    pub(super) fn chance(&self) -> u64 {
-        self.inner.lock().chance()
+    pub(super) fn random_u64(&self) -> u64 {
+        self.inner.lock().random_u64()
     }
 }
 
 impl Inner {
-    fn chance(&mut self) -> u64 {
-        split_mix(&mut self.chance)
+    fn random_u64(&mut self) -> u64 {
+        split_mix(&mut self.random_state)
     }
 }
 

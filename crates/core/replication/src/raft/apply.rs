@@ -118,7 +118,7 @@ impl Applied {
     }
 
     fn internal(&mut self, kind: ControlKind, payload: &Bytes) -> io::Result<ApplyResult> {
-        let senseless = || io::Error::other(format!("malformed {kind:?} entry"));
+        let malformed = || io::Error::other(format!("malformed {kind:?} entry"));
         Ok(match kind {
             ControlKind::Blank | ControlKind::Membership => ApplyResult::Nothing,
             ControlKind::Answer if payload == REPAIR_FENCE => {
@@ -126,15 +126,15 @@ impl Applied {
                 return Err(io::Error::other(text));
             }
             ControlKind::Answer => {
-                ApplyResult::Produced(answer::decode(payload).ok_or_else(senseless)?)
+                ApplyResult::Produced(answer::decode(payload).ok_or_else(malformed)?)
             }
             ControlKind::LogStart => {
-                let start = LogStartChange::decode(payload).ok_or_else(senseless)?;
+                let start = LogStartChange::decode(payload).ok_or_else(malformed)?;
                 let high_watermark = self.position.high_watermark;
                 ApplyResult::LogStart(self.machine.log_start(start, high_watermark))
             }
             ControlKind::Clean => {
-                let order = CleaningOrder::decode(&payload[..]).ok_or_else(senseless)?;
+                let order = CleaningOrder::decode(&payload[..]).ok_or_else(malformed)?;
                 ApplyResult::Cleaning(self.machine.clean(order, self.position.high_watermark))
             }
             ControlKind::Command => {

@@ -52,7 +52,7 @@ pub(crate) enum AppendRefusal {
         found: Offset,
     },
     #[error("internal entry {index} is malformed or from a newer version: {reason}")]
-    Senseless { index: u64, reason: String },
+    Malformed { index: u64, reason: String },
     #[error(
         "the state of the log's queues was rebuilt by `strand log repair` at entry {index}; the log is replicated once its start has passed that entry"
     )]
@@ -116,7 +116,7 @@ pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<RaftLogEntry>, A
         offset = Some(header.end_offset());
         check_contents(index, batch)?;
         let entry = entry::from_batch(LogIndex::new(index), batch.clone());
-        entries.push(entry.map_err(|error| senseless(index, error.to_string()))?);
+        entries.push(entry.map_err(|error| malformed(index, error.to_string()))?);
     }
     Ok(entries)
 }
@@ -148,7 +148,7 @@ fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
             .ok_or(AppendRefusal::Empty { index });
     }
     let decoded = control::decode(batch);
-    let (kind, payload) = decoded.map_err(|error| senseless(index, error.to_string()))?;
+    let (kind, payload) = decoded.map_err(|error| malformed(index, error.to_string()))?;
     if kind == ControlKind::Answer && payload == REPAIR_FENCE {
         return Err(AppendRefusal::Repaired { index });
     }
@@ -159,12 +159,12 @@ fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
         ControlKind::Clean => CleaningOrder::decode(&payload[..]).is_some(),
         ControlKind::LogStart => LogStartChange::decode(&payload).is_some(),
     };
-    let refusal = || senseless(index, format!("the payload of a {kind:?}"));
+    let refusal = || malformed(index, format!("the payload of a {kind:?}"));
     makes_sense.then_some(()).ok_or_else(refusal)
 }
 
-fn senseless(index: u64, reason: String) -> AppendRefusal {
-    AppendRefusal::Senseless { index, reason }
+fn malformed(index: u64, reason: String) -> AppendRefusal {
+    AppendRefusal::Malformed { index, reason }
 }
 
 /// How a validated append joins the local log.

@@ -299,8 +299,8 @@ impl RaftLogReader<Types> for LogReader {
         range: RangeInclusive<RaftLogId>,
     ) -> Result<Vec<RaftLogId>, io::Error> {
         let terms = self.log.terms();
-        let behind = terms.iter().skip(1).map(|(_, first, _)| first.get());
-        let ends = behind.chain([u64::MAX]);
+        let next_starts = terms.iter().skip(1).map(|(_, first, _)| first.get());
+        let ends = next_starts.chain([u64::MAX]);
         let last_ones = terms.iter().zip(ends).map(|((term, ..), end)| {
             let index = LogIndex::new((end - 1).min(range.end().index));
             to_raft(model::LogId { term: *term, index })

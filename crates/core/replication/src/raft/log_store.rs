@@ -53,7 +53,7 @@ impl RaftLogStorage<Types> for LogStore {
             let row = &shared.votes;
             let saved = row.votes.save(&row.key, vote, committed);
             let saved = saved.map_err(PersistFailure::from);
-            if let Err(PersistFailure::Passing(_)) = saved {
+            if let Err(PersistFailure::Transient(_)) = saved {
                 shared.log.release_ballast();
             }
             saved
@@ -151,6 +151,6 @@ fn end_offset_of(shared: &GroupShared, index: LogIndex) -> Result<Offset, ReadLo
     }
     let next = index.next();
     let headers = shared.log.read_headers(next..next.next(), 1)?;
-    let behind = headers.first().map(|at| at.header.base_offset());
-    Ok(behind.unwrap_or_else(|| shared.log.ends().end_offset))
+    let next_base = headers.first().map(|at| at.header.base_offset());
+    Ok(next_base.unwrap_or_else(|| shared.log.ends().end_offset))
 }

@@ -24,7 +24,7 @@ use super::shared::{GroupShared, blocking};
 use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
 use super::unsent::{SendPosition, UnsentEntries};
 use super::wire::{self, SnapshotPart};
-use crate::group::SettledReplicas;
+use crate::group::EstablishedReplicas;
 use crate::log_group::FollowerReads;
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
@@ -62,7 +62,7 @@ pub(crate) struct Withheld {
 pub(crate) struct GroupLinks {
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: AtomicU64,
-    pub(crate) settled: SettledReplicas,
+    pub(crate) established: EstablishedReplicas,
     pub(crate) acknowledgements: Acknowledgements,
     pub(crate) replay: Replay,
     pub(crate) withheld: Withheld,
@@ -130,8 +130,8 @@ pub(super) struct ReplicaLink {
 impl ReplicaLink {
     /// Records that the replica lacks an entry that it acknowledged. Returns false for a repeat.
     pub(super) fn misses(&self, missing: RaftLogId) -> bool {
-        let behind = missing.index + 1;
-        self.missed.swap(behind, Ordering::Relaxed) != behind
+        let end = missing.index + 1;
+        self.missed.swap(end, Ordering::Relaxed) != end
     }
 
     pub(super) fn send(

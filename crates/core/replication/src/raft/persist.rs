@@ -18,7 +18,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) enum PersistFailure {
     /// Nothing is lost; the operation can be retried.
     #[error(transparent)]
-    Passing(io::Error),
+    Transient(io::Error),
     #[error(transparent)]
     Final(io::Error),
 }
@@ -35,8 +35,8 @@ pub(crate) async fn persist(
         match outcome {
             Ok(()) => return Ok(()),
             Err(PersistFailure::Final(error)) => return Err(error),
-            Err(PersistFailure::Passing(error)) if shared.is_stopping() => return Err(error),
-            Err(PersistFailure::Passing(error)) => {
+            Err(PersistFailure::Transient(error)) if shared.is_stopping() => return Err(error),
+            Err(PersistFailure::Transient(error)) => {
                 tracing::warn!(log = %shared.log.path().display(), %error, "disk operation failed, retrying in 100 ms");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
@@ -45,10 +45,10 @@ pub(crate) async fn persist(
 }
 
 impl PersistFailure {
-    fn of(error: impl std::error::Error + Send + Sync + 'static, passes: bool) -> Self {
+    fn of(error: impl std::error::Error + Send + Sync + 'static, is_transient: bool) -> Self {
         let error = io::Error::other(error);
-        match passes {
-            true => Self::Passing(error),
+        match is_transient {
+            true => Self::Transient(error),
             false => Self::Final(error),
         }
     }
@@ -56,15 +56,15 @@ impl PersistFailure {
 
 impl From<SyncFailed> for PersistFailure {
     fn from(failed: SyncFailed) -> Self {
-        let passes = !failed.is_final;
-        Self::of(failed, passes)
+        let is_transient = !failed.is_final;
+        Self::of(failed, is_transient)
     }
 }
 
 impl From<ReadLogError> for PersistFailure {
     fn from(error: ReadLogError) -> Self {
-        let passes = error.is_transient();
-        Self::of(error, passes)
+        let is_transient = error.is_transient();
+        Self::of(error, is_transient)
     }
 }
 
@@ -82,8 +82,8 @@ impl From<CheckpointError> for PersistFailure {
         match error {
             CheckpointError::Stopped(failed) => failed.into(),
             CheckpointError::Io { ref source, .. } => {
-                let passes = segment_log::is_transient(source);
-                Self::of(error, passes)
+                let is_transient = segment_log::is_transient(source);
+                Self::of(error, is_transient)
             }
             error => Self::of(error, false),
         }
@@ -116,7 +116,7 @@ impl From<io::Error> for PersistFailure {
 
 impl From<PersistFailure> for io::Error {
     fn from(failure: PersistFailure) -> Self {
-        let (PersistFailure::Passing(error) | PersistFailure::Final(error)) = failure;
+        let (PersistFailure::Transient(error) | PersistFailure::Final(error)) = failure;
         error
     }
 }
@@ -137,13 +137,16 @@ mod tests {
             file: file.clone(),
             source: no_handle(),
         };
-        let passing = [
+        let transient = [
             PersistFailure::from(unread()),
             PersistFailure::from(TruncateError::Read(unread())),
             PersistFailure::from(not_stored),
         ];
-        for failure in passing {
-            assert!(matches!(failure, PersistFailure::Passing(_)), "{failure:?}");
+        for failure in transient {
+            assert!(
+                matches!(failure, PersistFailure::Transient(_)),
+                "{failure:?}"
+            );
         }
         let damaged = ReadLogError::Damaged {
             file,

@@ -160,7 +160,7 @@ where
             return self.fail("this leader has lost its quorum");
         }
         let is_backlog = first.is_some() && last <= request.leader_commit;
-        let tells_commit = is_backlog || !withheld.commit_index.load(Ordering::Relaxed);
+        let sends_commit = is_backlog || !withheld.commit_index.load(Ordering::Relaxed);
         let whole = request
             .entries
             .into_iter()
@@ -175,7 +175,7 @@ where
         let append = Append {
             vote: request.vote,
             prev,
-            committed: request.leader_commit.filter(|_| tells_commit),
+            committed: request.leader_commit.filter(|_| sends_commit),
             batches,
         };
         let (head, records) = append.encode();
@@ -192,9 +192,9 @@ where
 
     /// Answers a request as the follower did before the group hibernated or rested.
     fn replay(&mut self, sent: SentAppend) {
-        let settled = &self.link.shared.settled;
+        let established = &self.link.shared.established;
         let reply = PeerReply::of_head(wire::encode_appended(&Appended {
-            is_settled: settled.is_settled(self.link.to, sent.term),
+            is_established: established.is_established(self.link.to, sent.term),
             result: Ok(sent.last),
         }));
         self.sent = sent.last;
@@ -218,8 +218,8 @@ where
         let appended =
             appended.ok_or_else(|| self.link.invalid_response("malformed append result"))?;
         let to = self.link.to;
-        let settled = &self.link.shared.settled;
-        settled.record(to, sent.term, appended.is_settled);
+        let established = &self.link.shared.established;
+        established.record(to, sent.term, appended.is_established);
         match appended.result {
             Ok(matched) if matched == sent.last => {
                 *self.acknowledged = (*self.acknowledged).max(matched);

@@ -114,7 +114,7 @@ fn not_cut(log: &Log, error: TruncateError) -> OpenGroupError {
 /// Classifies a failure to open: transient, repairable damage, or undecodable contents.
 pub(crate) fn stopped_by(log: &Log, failure: PersistFailure) -> OpenGroupError {
     match (failure, log.damaged_files().into_iter().next()) {
-        (PersistFailure::Passing(source), _) => OpenGroupError::UsedUp { source },
+        (PersistFailure::Transient(source), _) => OpenGroupError::UsedUp { source },
         (PersistFailure::Final(source), Some(file)) => OpenGroupError::Damaged { file, source },
         (PersistFailure::Final(source), None) => OpenGroupError::Contents { source },
     }

@@ -221,7 +221,7 @@ impl GroupShared {
         let applied = self.applied.read();
         let mut tail = applied.machine.producers().cloned().unwrap_or_default();
         let from = applied.position.next();
-        let behind = applied.position.high_watermark;
+        let end_offset = applied.position.high_watermark;
         drop(applied);
         if planted::has(Bug::ForgetProducersOfTheTail) {
             *self.tail.lock() = tail;
@@ -229,7 +229,7 @@ impl GroupShared {
         }
         let ends = self.log.ends();
         if from == ends.end_index {
-            adjoins(from, behind, ends.end_offset)?;
+            adjoins(from, end_offset, ends.end_offset)?;
         }
         let mut range = from.max(ends.first_index)..ends.end_index;
         // A leader proposes a change of members only after the previous one is committed.
@@ -240,7 +240,7 @@ impl GroupShared {
             let Some(last) = headers.last() else { break };
             range.start = last.index.next();
             if let Some(next) = headers.first().filter(|next| next.index == from) {
-                adjoins(from, behind, next.header.base_offset())?;
+                adjoins(from, end_offset, next.header.base_offset())?;
             }
             for header in &headers {
                 decide::record(&mut tail, header)?;
@@ -372,11 +372,11 @@ impl GroupShared {
 }
 
 /// Checks that entry `next` starts at the state's end offset.
-fn adjoins(next: LogIndex, behind: Offset, found: Offset) -> io::Result<()> {
-    match found == behind {
+fn adjoins(next: LogIndex, end_offset: Offset, found: Offset) -> io::Result<()> {
+    match found == end_offset {
         true => Ok(()),
         false => Err(io::Error::other(format!(
-            "the state before entry {next} ends at offset {behind}, and the log continues at {found}: they do not belong together"
+            "the state before entry {next} ends at offset {end_offset}, and the log continues at {found}: they do not belong together"
         ))),
     }
 }

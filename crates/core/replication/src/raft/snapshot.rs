@@ -153,15 +153,15 @@ impl GroupShared {
     /// Replaces the state with a leader's snapshot. Retryable after a disk error. Fails if the snapshot is malformed or
     /// older than the applied state.
     pub(crate) fn install_snapshot(&self, bytes: Bytes) -> Result<(), PersistFailure> {
-        let senseless = |reason| io::Error::other(format!("the leader's snapshot: {reason}"));
+        let malformed = |reason| io::Error::other(format!("the leader's snapshot: {reason}"));
         let position = AppliedPosition::decode(&mut &bytes[..])
-            .ok_or_else(|| senseless("malformed position".to_owned()))?;
+            .ok_or_else(|| malformed("malformed position".to_owned()))?;
         let last = position.last;
-        let behind = position.high_watermark;
+        let end_offset = position.high_watermark;
         let applied = self.applied.read().position.clone();
-        if last < applied.last || behind < applied.high_watermark {
-            return Err(senseless(format!(
-                "it is at {last:?} and offset {behind}, before {:?} and offset {} that are applied here",
+        if last < applied.last || end_offset < applied.high_watermark {
+            return Err(malformed(format!(
+                "it is at {last:?} and offset {end_offset}, before {:?} and offset {} that are applied here",
                 applied.last, applied.high_watermark
             ))
             .into());
@@ -176,9 +176,9 @@ impl GroupShared {
         if let Some(last) = last
             && last.index >= self.log.ends().end_index.get()
         {
-            self.log.purge(from_raft(last)?, behind)?;
+            self.log.purge(from_raft(last)?, end_offset)?;
         }
-        self.restore(&bytes, deleted_below).map_err(senseless)?;
+        self.restore(&bytes, deleted_below).map_err(malformed)?;
         self.log.set_state_bytes(bytes.len());
         self.forget_bases();
         self.rebuild_tail()?;

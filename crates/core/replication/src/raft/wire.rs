@@ -90,14 +90,14 @@ impl Append {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Appended {
     /// Whether the replica is no longer a newcomer.
-    pub(crate) is_settled: bool,
+    pub(crate) is_established: bool,
     pub(crate) result: StreamAppendResult<Types>,
 }
 
 pub(crate) fn encode_appended(appended: &Appended) -> Bytes {
     let mut bytes = BytesMut::with_capacity(3 + VOTE_BYTES);
     bytes.put_u8(VERSION);
-    bytes.put_u8(u8::from(appended.is_settled));
+    bytes.put_u8(u8::from(appended.is_established));
     match &appended.result {
         Ok(matched) => {
             bytes.put_u8(0);
@@ -117,14 +117,17 @@ pub(crate) fn encode_appended(appended: &Appended) -> Bytes {
 
 pub(crate) fn decode_appended(mut bytes: &[u8]) -> Option<Appended> {
     version(&mut bytes)?;
-    let is_settled = get_flag(&mut bytes)?;
+    let is_established = get_flag(&mut bytes)?;
     let result = match bytes.try_get_u8().ok()? {
         0 => Ok(get_valid_id(&mut bytes)?),
         1 => Err(StreamAppendError::Conflict(get_valid_id(&mut bytes)??)),
         2 => Err(StreamAppendError::HigherVote(get_vote(&mut bytes)?)),
         _ => return None,
     };
-    bytes.is_empty().then_some(Appended { is_settled, result })
+    bytes.is_empty().then_some(Appended {
+        is_established,
+        result,
+    })
 }
 
 pub(crate) fn encode_vote_request(request: &VoteRequest<Types>) -> Bytes {

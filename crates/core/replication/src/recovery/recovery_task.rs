@@ -11,15 +11,15 @@ use crate::process;
 /// A background task that is started once, and can be stopped at any time.
 pub(crate) struct RecoveryTask {
     /// The task's name in log lines.
-    what: &'static str,
+    name: &'static str,
     stop: watch::Sender<bool>,
     running: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl RecoveryTask {
-    pub(crate) fn new(what: &'static str) -> Self {
+    pub(crate) fn new(name: &'static str) -> Self {
         Self {
-            what,
+            name,
             stop: watch::Sender::new(false),
             running: Mutex::default(),
         }
@@ -35,7 +35,7 @@ impl RecoveryTask {
         done: impl FnOnce(T) + Send + 'static,
     ) {
         let mut stopped = self.stop.subscribe();
-        let what = self.what;
+        let name = self.name;
         let running = process::spawn_on(home, async move {
             let calls = TaskTracker::new();
             let ended = tokio::select! {
@@ -46,7 +46,7 @@ impl RecoveryTask {
             calls.close();
             calls.wait().await;
             if let Err(error) = process::blocking(close).await {
-                tracing::error!(%error, "{what} was not closed");
+                tracing::error!(%error, "{name} was not closed");
             }
             if let Some(ended) = ended {
                 done(ended);
@@ -62,7 +62,7 @@ impl RecoveryTask {
         if let Some(running) = running
             && let Err(error) = running.await
         {
-            tracing::error!(%error, "{} has crashed", self.what);
+            tracing::error!(%error, "{} has crashed", self.name);
         }
     }
 }

@@ -93,7 +93,7 @@ impl SettledCopier {
                     .map_err(|_| reason)?,
                 part => part?,
             };
-            let bytes = part.batches.iter().map(|run| run.len() as u64).sum();
+            let bytes = part.batches.iter().map(|chunk| chunk.len() as u64).sum();
             self.pace.take(bytes).await;
             if self.is_move {
                 self.pace.take_throttled(bytes).await;

@@ -1,4 +1,4 @@
-//! One task on each core runs the rounds of sole replicas.
+//! One task on each core runs the passes of sole replicas.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,9 +9,9 @@ use tokio::sync::mpsc;
 use super::SoleWriter;
 use crate::core_tasks::CoreTasks;
 
-const ROUNDS_AT_ONCE: usize = 32;
+const PASSES_AT_ONCE: usize = 32;
 
-/// A core runs a writer of another core only while fewer than this many writers are in its queue. That many rounds cost
+/// A core runs a writer of another core only while fewer than this many writers are in its queue. That many passes cost
 /// less than waking a thread.
 const NEARBY_WRITERS_MAX: usize = 4;
 
@@ -60,17 +60,17 @@ impl SoleCore {
 async fn run(core: Weak<SoleCore>, mut scheduled: mpsc::UnboundedReceiver<Weak<SoleWriter>>) {
     HERE.set(core.clone());
     let mut writers = Vec::new();
-    while scheduled.recv_many(&mut writers, ROUNDS_AT_ONCE).await > 0 {
+    while scheduled.recv_many(&mut writers, PASSES_AT_ONCE).await > 0 {
         if let Some(core) = core.upgrade() {
             core.waiting.fetch_sub(writers.len(), Ordering::Relaxed);
         }
         for writer in writers.drain(..).filter_map(|writer| writer.upgrade()) {
-            if let Err(reason) = writer.run_round() {
+            if let Err(reason) = writer.run_pass() {
                 writer.stop(&reason);
             }
         }
         if !scheduled.is_empty() {
-            // Yield explicitly: a round may write megabytes, so tokio's budget of 128 operations would delay the core's
+            // Yield explicitly: a pass may write megabytes, so tokio's budget of 128 operations would delay the core's
             // sockets and timers for too long.
             tokio::task::yield_now().await;
         }

@@ -82,7 +82,7 @@ fn command(letter: u8, number: u64) -> Bytes {
     [&[letter][..], &number.to_be_bytes()].concat().into()
 }
 
-async fn run(group: &LogGroup, letter: u8, number: u64) -> u64 {
+async fn apply_command(group: &LogGroup, letter: u8, number: u64) -> u64 {
     let command = command(letter, number);
     let pending = group.propose_command(None, command, SpacePriority::Consuming, false);
     pending.await.unwrap().await.unwrap().get_u64()
@@ -130,7 +130,7 @@ async fn concurrent_callers_keep_each_batch_next_to_its_command() {
     assert_eq!(state(&group).unwrap().claimed, 200, "the first batch too");
     assert!(changes.has_changed().unwrap());
     let lost = batch("never written", 1).header().crc();
-    assert_eq!(run(&group, b'c', lost.into()).await, 200);
+    assert_eq!(apply_command(&group, b'c', lost.into()).await, 200);
     drop(group);
     process.stop().await;
 }
@@ -165,7 +165,7 @@ async fn the_machine_holds_the_log_start_through_hibernation_and_restarts() {
     let group = process.serve(&small_segments()).await;
     append(&group, batch("before", 5)).await;
     assert_eq!(set_log_start(&group, 3).await, 3);
-    run(&group, b'f', 40).await;
+    apply_command(&group, b'f', 40).await;
     assert_eq!(state(&group).unwrap().log_start, 3);
     until(|| group.hibernates()).await;
     assert_eq!(claim(&group, "value", 60).await, 60);
@@ -180,7 +180,7 @@ async fn the_machine_holds_the_log_start_through_hibernation_and_restarts() {
     assert_eq!(state(&group), before);
     assert_eq!(set_log_start(&group, 60).await, 40);
     assert!(group.read(Offset::new(40), 1).unwrap().bytes > 0);
-    run(&group, b'f', 0).await;
+    apply_command(&group, b'f', 0).await;
     assert_eq!(set_log_start(&group, 60).await, 60);
     drop(group);
     process.stop().await;
@@ -197,11 +197,11 @@ async fn after_a_power_cut_the_machine_needs_no_purged_record() {
         let disk = SimulatedDisk::new(count);
         let process = Process::start(disk.mount());
         let group = process.serve(&settings).await;
-        run(&group, b'f', 1).await;
+        apply_command(&group, b'f', 1).await;
         claim(&group, "value", count as usize).await;
         let late = *group.log().segment_bases().iter().nth_back(1).unwrap();
         until(|| group.log().checkpoints().unwrap().last() >= Some(&late)).await;
-        run(&group, b'f', 0).await;
+        apply_command(&group, b'f', 0).await;
         assert_eq!(set_log_start(&group, count).await, count);
         until(|| group.log().ends().first_offset > Offset::new(30)).await;
         drop(group);
@@ -223,7 +223,7 @@ async fn a_replica_gets_the_machine_from_the_snapshot() {
     let away = (leader + 1) % 3;
     cluster.stop(away).await;
     let group = cluster.group(leader).clone();
-    run(&group, b'f', 50).await;
+    apply_command(&group, b'f', 50).await;
     claim(&group, "value", 60).await;
     assert_eq!(set_log_start(&group, 60).await, 50);
     until(|| group.log().ends().first_offset > Offset::new(40)).await;
@@ -246,7 +246,7 @@ async fn a_large_state_is_stored_rarely_and_repaired_in_parts() {
     let leader = cluster.leader().await;
     let damaged = (leader + 1) % 3;
     let group = cluster.group(leader).clone();
-    run(&group, b'p', 20 << 20).await;
+    apply_command(&group, b'p', 20 << 20).await;
     let large = "x".repeat(3 << 20);
     for _ in 0..9 {
         claim(&group, &large, 1).await;
@@ -288,7 +288,7 @@ async fn a_full_disk_refuses_batches_and_still_takes_commands() {
     );
     assert!(matches!(refused.await, Err(ProposeError::NoSpace(_))));
     for floor in 0..100 {
-        run(&group, b'f', floor).await;
+        apply_command(&group, b'f', floor).await;
     }
     drop(group);
     process.stop().await;
@@ -301,12 +301,12 @@ async fn a_follower_without_a_free_byte_takes_commands_and_can_still_delete() {
     let full = (leader + 1) % 3;
     let leader = cluster.group(leader);
     let follower = cluster.group(full);
-    run(leader, b'f', 0).await;
+    apply_command(leader, b'f', 0).await;
     cluster.members[&full].disk.leave_free(0);
     cluster.process(full).replication.measure_headroom();
     // More bytes than one log may overdraw for deletions.
     for _ in 0..20 {
-        futures_util::future::join_all((0..100).map(|_| run(leader, b'f', 0))).await;
+        futures_util::future::join_all((0..100).map(|_| apply_command(leader, b'f', 0))).await;
     }
     until(|| follower.log().ends().end_index == leader.log().ends().end_index).await;
     let deletion = follower.log().reserve_as(SpacePriority::Freeing, 100_000);

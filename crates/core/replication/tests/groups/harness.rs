@@ -261,9 +261,9 @@ pub(crate) fn read_all(group: &LogGroup, from: Offset) -> Vec<Batch> {
         if fetched.bytes == 0 {
             return found;
         }
-        for mut run in fetched.batches {
-            while !run.is_empty() {
-                found.push(Batch::split_off(&mut run).expect("a whole batch"));
+        for mut chunk in fetched.batches {
+            while !chunk.is_empty() {
+                found.push(Batch::split_off(&mut chunk).expect("a whole batch"));
             }
         }
         next = fetched.next_offset;

@@ -26,7 +26,7 @@ struct Scarce {
     disk: Arc<dyn Disk>,
     refused: Mutex<Option<&'static str>>,
     deletes_halves: AtomicBool,
-    /// Removes a topic's directory with its last mark, as the removal of another partition may.
+    /// Removes a topic's directory with its last marker, as the removal of another partition may.
     removes_topics: AtomicBool,
 }
 
@@ -279,7 +279,7 @@ async fn a_deletion_succeeds_if_another_removes_the_directory_of_their_topic() {
 }
 
 #[tokio::test]
-async fn a_newcomer_for_whose_mark_there_is_no_handle_can_be_opened_later() {
+async fn a_newcomer_for_whose_marker_there_is_no_handle_can_be_opened_later() {
     let disk = Scarce::new(SimulatedDisk::new(1).mount());
     let process = Process::start(disk.clone());
     let settings = small_segments();

@@ -266,8 +266,8 @@ async fn cut_off_and_back(trims: bool) -> (Cluster, u64) {
         until(|| group.log().ends().purged.is_some()).await;
     }
     cluster.network.heal();
-    let settled = cluster.group(next).status().high_watermark;
-    cluster.caught_up(settled.get()).await;
+    let high_watermark = cluster.group(next).status().high_watermark;
+    cluster.caught_up(high_watermark.get()).await;
     assert!(!lost.is_acknowledged());
     cluster.hand_over(old).await;
     (cluster, old)

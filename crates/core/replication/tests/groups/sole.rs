@@ -38,7 +38,7 @@ async fn writing_reading_and_trimming_start_no_raft_instance() {
 
 #[tokio::test]
 async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
-    let mut runs = Vec::new();
+    let mut results = Vec::new();
     for founders in [&[0][..], &[0, 1, 2]] {
         let cluster = Cluster::found_with(founders, LogSettings::default(), calm).await;
         let group = cluster.group(cluster.leader().await);
@@ -63,10 +63,10 @@ async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
             entry.stamp(entry.header().base_offset(), model::Term::ZERO);
             stored.push(entry.to_bytes());
         }
-        runs.push((outcomes, stored));
+        results.push((outcomes, stored));
         cluster.stop_all().await;
     }
-    assert_eq!(runs[0], runs[1]);
+    assert_eq!(results[0], results[1]);
 }
 
 /// Keeps eight batches in flight, so that the group is never idle. Returns how many it has written.

@@ -26,8 +26,8 @@ async fn stretched(hibernates: bool) -> (Cluster, Vec<LogGroup>) {
             replication.open_log_group(TOPIC, PARTITION, small_segments(), start.clone(), 10_000);
         groups.push(opened.await.unwrap());
     }
-    let is_settled = |one: &LogGroup| one.hears_leader() && one.hibernates() == hibernates;
-    until(|| groups[0].serves() && groups.iter().all(is_settled)).await;
+    let is_ready = |one: &LogGroup| one.hears_leader() && one.hibernates() == hibernates;
+    until(|| groups[0].serves() && groups.iter().all(is_ready)).await;
     (cluster, groups)
 }
 

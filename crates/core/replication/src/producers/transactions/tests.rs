@@ -58,7 +58,7 @@ impl Partition {
     }
 
     /// Whether the marker is appended.
-    fn mark(&mut self, id: u64, epoch: i16, number: Option<u64>) -> bool {
+    fn write_marker(&mut self, id: u64, epoch: i16, number: Option<u64>) -> bool {
         let mut marker = TransactionMarker {
             producer: ProducerIdAndEpoch {
                 id: ProducerId::new(id),
@@ -88,9 +88,9 @@ fn the_oldest_open_transaction_holds_the_last_stable_offset() {
     partition.write((2, 0, 0), Some(5));
     assert_eq!(partition.write((1, 0, 1), None), Verdict::Append);
     assert_eq!(partition.last_stable(), 0);
-    partition.mark(1, 0, Some(5));
+    partition.write_marker(1, 0, Some(5));
     assert_eq!(partition.last_stable(), 1);
-    partition.mark(2, 0, Some(5));
+    partition.write_marker(2, 0, Some(5));
     assert_eq!(partition.last_stable(), 5);
 }
 
@@ -98,7 +98,7 @@ fn the_oldest_open_transaction_holds_the_last_stable_offset() {
 fn a_batch_that_its_marker_has_overtaken_opens_nothing_and_joins_no_later_transaction() {
     let mut partition = Partition::default();
     assert_eq!(partition.write((1, 0, 0), None), ENDED);
-    assert!(partition.mark(1, 0, Some(5)));
+    assert!(partition.write_marker(1, 0, Some(5)));
     assert_eq!(partition.write((1, 0, 0), Some(5)), ENDED);
     assert_eq!(partition.write((1, 0, 0), Some(6)), Verdict::Append);
     assert_eq!(partition.write((1, 0, 1), Some(5)), ENDED);
@@ -119,7 +119,7 @@ fn no_batch_is_a_retry_of_one_before_the_marker() {
         for sequence in 0..8 {
             partition.write((1, 0, sequence), Some(5));
         }
-        partition.mark(1, 0, Some(5));
+        partition.write_marker(1, 0, Some(5));
         // The last five are remembered, and the others lie in the range that was written.
         for sequence in 0..8 {
             assert_eq!(partition.write((1, 0, sequence), Some(6)), reused(sequence));
@@ -132,7 +132,7 @@ fn no_batch_is_a_retry_of_one_before_the_marker() {
 #[test]
 fn a_batch_is_no_retry_of_a_delayed_one_with_other_records() {
     let mut partition = Partition::default();
-    partition.mark(1, 0, Some(5));
+    partition.write_marker(1, 0, Some(5));
     partition.value = "old";
     assert_eq!(partition.write((1, 0, 0), Some(6)), Verdict::Append);
     let base_offset = Offset::new(1);
@@ -161,9 +161,9 @@ fn a_transaction_with_its_own_epoch_begins_at_sequence_zero() {
 #[test]
 fn a_repeated_marker_does_not_end_the_next_transaction() {
     let mut partition = Partition::default();
-    partition.mark(1, 0, Some(5));
+    partition.write_marker(1, 0, Some(5));
     partition.write((1, 0, 0), Some(6));
-    assert!(!partition.mark(1, 0, Some(5)));
+    assert!(!partition.write_marker(1, 0, Some(5)));
     assert_eq!(partition.last_stable(), 1);
 }
 
@@ -173,7 +173,7 @@ fn an_open_transaction_excludes_plain_batches_and_other_epochs_and_its_marker_fe
     partition.write((1, 0, 0), Some(5));
     assert_eq!(partition.offer((1, 0, 1), true, None), OPEN);
     assert_eq!(partition.write((1, 1, 0), Some(6)), OPEN);
-    partition.mark(1, 1, Some(5));
+    partition.write_marker(1, 1, Some(5));
     let late = partition.write((1, 0, 1), None);
     assert!(matches!(
         late,
@@ -185,10 +185,10 @@ fn an_open_transaction_excludes_plain_batches_and_other_epochs_and_its_marker_fe
 #[test]
 fn an_operators_marker_needs_an_open_transaction_of_its_epoch() {
     let mut partition = Partition::default();
-    assert!(!partition.mark(1, 0, None));
+    assert!(!partition.write_marker(1, 0, None));
     partition.write((1, 0, 0), Some(5));
-    assert!(!partition.mark(1, 1, None));
-    assert!(partition.mark(1, 0, None));
+    assert!(!partition.write_marker(1, 1, None));
+    assert!(partition.write_marker(1, 0, None));
     assert_eq!(partition.last_stable(), 2);
 }
 
@@ -207,7 +207,7 @@ fn open_transactions_are_limited_and_neither_evicted_nor_expired() {
         Verdict::Refuse(refusal)
     );
     for id in limit..3 * limit {
-        partition.mark(id, 0, Some(1));
+        partition.write_marker(id, 0, Some(1));
     }
     assert!(partition.producers.tracked.len() <= PRODUCERS_MAX);
     partition.producers.expire(partition.end);
@@ -218,7 +218,7 @@ fn open_transactions_are_limited_and_neither_evicted_nor_expired() {
 #[test]
 fn golden_bytes_read_back_and_no_cut_of_them_does() {
     let mut partition = Partition::default();
-    partition.mark(1, 0, Some(5));
+    partition.write_marker(1, 0, Some(5));
     partition.write((2, 0, 0), Some(6));
     partition.offer((3, 0, 0), true, None);
     let mut plain = BytesMut::new();

@@ -133,7 +133,7 @@ fn an_entry_of_ours_that_would_fail_when_applied_is_refused() {
         assert!(
             matches!(
                 refusal(&append(batches)),
-                AppendRefusal::Senseless { index: 5, .. }
+                AppendRefusal::Malformed { index: 5, .. }
             ),
             "{kind:?}"
         );

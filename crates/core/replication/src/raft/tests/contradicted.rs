@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use super::super::machine::Machine;
 use super::super::types::Vote;
 use super::harness::{Store, simulated};
-use crate::group::tests::surroundings;
+use crate::group::tests::context_on;
 use crate::group::{GroupOccupant, OpenGroupSpec, RaftGroup};
 use crate::members::GroupStart;
 
@@ -47,8 +47,8 @@ async fn a_group_opens_without_the_entries_that_contradict_its_snapshot() {
         drop(store);
         disk.kill();
 
-        let around = surroundings(disk.mount());
-        let _directory = around.directory.clone();
+        let context = context_on(disk.mount());
+        let _directory = context.directory.clone();
         let opening = OpenGroupSpec {
             id: GroupId::METADATA,
             path: "partitions/t/0".into(),
@@ -56,7 +56,7 @@ async fn a_group_opens_without_the_entries_that_contradict_its_snapshot() {
             settings: LogSettings::default(),
             start: GroupStart::alone(ReplicaId::new(0)),
         };
-        let group = RaftGroup::open(around, Handle::current(), opening, Machine::partition());
+        let group = RaftGroup::open(context, Handle::current(), opening, Machine::partition());
         let group = group
             .await
             .unwrap_or_else(|error| panic!("{terms:?}: {error}"));

@@ -90,8 +90,11 @@ fn votes_have_these_bytes() {
 
 #[test]
 fn answers_to_appends_have_these_bytes() {
-    let check = |is_settled, result, golden: &[u8]| {
-        let appended = Appended { is_settled, result };
+    let check = |is_established, result, golden: &[u8]| {
+        let appended = Appended {
+            is_established,
+            result,
+        };
         assert_layout(appended, encode_appended, decode_appended, golden);
     };
     check(

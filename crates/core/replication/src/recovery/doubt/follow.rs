@@ -190,7 +190,7 @@ fn start_after_snapshot(log: &Log, summary: &ReplicaLogSummary) -> io::Result<()
 /// Finds the last entry with the same index and term in both logs, which are identical up to it.
 fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
     let ends = log.ends();
-    let behind = |last: Option<LogIndex>| match last.map_or(LogIndex::ZERO, LogIndex::next) {
+    let after = |last: Option<LogIndex>| match last.map_or(LogIndex::ZERO, LogIndex::next) {
         next if next >= summary.first => Common::After(last),
         _ => Common::Deleted,
     };
@@ -204,7 +204,7 @@ fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
         let here = log.term_at(last);
         let there = summary.term_at(last);
         if here.is_some() && here == there {
-            return behind(Some(last));
+            return after(Some(last));
         }
         // The logs differ over the whole stretch in which neither changes term, so continue before the later of the two
         // term starts.
@@ -212,5 +212,5 @@ fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
         end = before.unwrap_or(LogIndex::ZERO);
     }
     // Purged entries were committed, so the other log has or had them.
-    behind(ends.purged.map(|purged| purged.index))
+    after(ends.purged.map(|purged| purged.index))
 }

@@ -58,28 +58,28 @@ impl DoubtTask {
     /// Starts the task. Calls `done` once the replica may start, unless stopped first.
     pub(crate) fn begin(
         self: &Arc<Self>,
-        what: RecoveringReplica,
+        recovering: RecoveringReplica,
         done: impl FnOnce(DoubtEnded) + Send + 'static,
     ) {
         let this = self.clone();
-        let home = what.home.clone();
-        let directory = what.context.directory.clone();
-        let path = what.path.clone();
-        let waiting = async move { this.run(what).await };
+        let home = recovering.home.clone();
+        let directory = recovering.context.directory.clone();
+        let path = recovering.path.clone();
+        let waiting = async move { this.run(recovering).await };
         // A reply to a peer, or a thread of the directory, may still hold the log that the group is about to open.
         let close = move || directory.release_log(&path);
         self.task.begin(&home, waiting, close, done);
     }
 
-    async fn run(&self, what: RecoveringReplica) -> DoubtEnded {
+    async fn run(&self, recovering: RecoveringReplica) -> DoubtEnded {
         let mut accepted = self.accepted.subscribe();
         let (log, since) = loop {
-            let directory = what.context.directory.clone();
-            let path = what.path.clone();
+            let directory = recovering.context.directory.clone();
+            let path = recovering.path.clone();
             // Copied entries must be synced.
             let settings = LogSettings {
                 durability: Durability::Fsync,
-                ..what.settings.clone()
+                ..recovering.settings.clone()
             };
             let opened = process::blocking(move || directory.open_log(&path, settings)).await;
             match opened {
@@ -89,37 +89,40 @@ impl DoubtTask {
                 },
                 // Damage ends the wait: the caller that opens the group will have it repaired first.
                 Ok(Err(error)) if is_damage(&error) => return DoubtEnded::Otherwise,
-                Ok(Err(error)) => self.report(&what, None, error.to_string()),
-                Err(error) => self.report(&what, None, error.to_string()),
+                Ok(Err(error)) => self.report(&recovering, None, error.to_string()),
+                Err(error) => self.report(&recovering, None, error.to_string()),
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         };
         let inbox = DoubtInbox {
             log: log.clone(),
-            home: what.home.clone(),
+            home: recovering.home.clone(),
         };
-        let _registration = what.context.peers.register(what.group, Arc::new(inbox));
+        let _registration = recovering
+            .context
+            .peers
+            .register(recovering.group, Arc::new(inbox));
         let following = LogCopier {
             log: log.clone(),
-            others: what.others(),
-            pace: what.context.pace.clone(),
+            others: recovering.others(),
+            pace: recovering.context.pace.clone(),
         };
         loop {
             let is_accepted = *accepted.borrow_and_update() >= since;
             let ended = match following.run().await {
                 Ok(followed) => {
-                    let readmitted = self.readmit(&what, &log, followed).await;
+                    let readmitted = self.readmit(&recovering, &log, followed).await;
                     readmitted.map(|()| DoubtEnded::Readmitted)
                 }
                 Err(_) if is_accepted => {
-                    let accepted = self.accept(&what, &following, since).await;
+                    let accepted = self.accept(&recovering, &following, since).await;
                     accepted.map(|()| DoubtEnded::Otherwise)
                 }
                 Err(reason) => Err(reason),
             };
             match ended {
                 Ok(ended) => return ended,
-                Err(reason) => self.report(&what, Some(since), reason),
+                Err(reason) => self.report(&recovering, Some(since), reason),
             }
             // Waits for the retry interval, or until the loss is accepted.
             let _ = tokio::time::timeout(RETRY_INTERVAL, accepted.changed()).await;
@@ -129,7 +132,7 @@ impl DoubtTask {
     /// Ends the doubt after a confirmed leader's log was copied.
     async fn readmit(
         &self,
-        what: &RecoveringReplica,
+        recovering: &RecoveringReplica,
         log: &Log,
         by: CopiedLeader,
     ) -> Result<(), String> {
@@ -139,7 +142,7 @@ impl DoubtTask {
             true => vote,
             false => kept,
         };
-        end_doubt(what, log, raised).await?;
+        end_doubt(recovering, log, raised).await?;
         tracing::warn!(log = %log.path().display(), leader = %by.leader, term, "replica readmitted: its log matches the leader's");
         Ok(())
     }
@@ -148,28 +151,28 @@ impl DoubtTask {
     /// which no leader counts its old acknowledgements.
     async fn accept(
         &self,
-        what: &RecoveringReplica,
+        recovering: &RecoveringReplica,
         following: &LogCopier,
         since: u64,
     ) -> Result<(), String> {
         following.run_unconfirmed().await?;
         let log = &following.log;
-        let replica = what.context.settings.replica.get();
+        let replica = recovering.context.settings.replica.get();
         let last = log.ends().last.map_or(0, |last| last.term.get());
         let next = move |kept: Vote| Vote::new(kept.leader_id.term.max(last) + 1, replica);
-        end_doubt(what, log, next).await?;
+        end_doubt(recovering, log, next).await?;
         tracing::error!(log = %log.path().display(), replica, since, end = %log.ends().end_offset, "LOSS ACCEPTED: the replica starts with what is left; records that it acknowledged on `page-cache` before the power cut may be lost");
         Ok(())
     }
 
-    fn report(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
+    fn report(&self, recovering: &RecoveringReplica, since: Option<u64>, state: String) {
         let mut known = self.status.lock();
         let now = ReadmissionStatus {
             since: since.unwrap_or(known.since),
             state: state.clone(),
         };
         if mem::replace(&mut *known, now) != *known {
-            tracing::warn!(log = %what.path.display(), %state, "the replica is in doubt and waits");
+            tracing::warn!(log = %recovering.path.display(), %state, "the replica is in doubt and waits");
         }
     }
 }
@@ -177,12 +180,12 @@ impl DoubtTask {
 /// Saves the vote `next(stored)`, then ends the doubt. Clears the committed hint: that entry may be lost, and its
 /// replacement may never have been committed.
 async fn end_doubt(
-    what: &RecoveringReplica,
+    recovering: &RecoveringReplica,
     log: &Log,
     next: impl FnOnce(Vote) -> Vote + Send + 'static,
 ) -> Result<(), String> {
-    let votes = what.context.votes.clone();
-    let key = what.key.clone();
+    let votes = recovering.context.votes.clone();
+    let key = recovering.key.clone();
     let log = log.clone();
     let ended = blocking(move || {
         log.sync().map_err(std::io::Error::other)?;

@@ -350,8 +350,10 @@ fn start_after(
     if is_foreign && !store_foreign(repair, snapshot)? {
         return Ok(false);
     }
-    let behind = snapshot.position.high_watermark;
-    repair.start_after(last, behind).map_err(io::Error::other)?;
+    let end_offset = snapshot.position.high_watermark;
+    repair
+        .start_after(last, end_offset)
+        .map_err(io::Error::other)?;
     Ok(true)
 }
 

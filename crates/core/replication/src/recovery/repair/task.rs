@@ -39,24 +39,24 @@ impl RepairTask {
     /// damaged.
     pub(crate) fn begin(
         self: &Arc<Self>,
-        what: RecoveringReplica,
+        recovering: RecoveringReplica,
         suspects: Vec<PathBuf>,
         done: impl FnOnce() + Send + 'static,
     ) {
         let this = self.clone();
-        let home = what.home.clone();
-        let repairing = async move { this.run(what, suspects).await };
+        let home = recovering.home.clone();
+        let repairing = async move { this.run(recovering, suspects).await };
         let repair = self.repair.clone();
         let close = move || drop(repair.lock().take());
         self.task.begin(&home, repairing, close, |()| done());
     }
 
-    async fn run(&self, what: RecoveringReplica, suspects: Vec<PathBuf>) {
-        let log = what.path.clone();
+    async fn run(&self, recovering: RecoveringReplica, suspects: Vec<PathBuf>) {
+        let log = recovering.path.clone();
         loop {
-            let directory = what.context.directory.clone();
-            let path = what.path.clone();
-            let settings = what.settings.clone();
+            let directory = recovering.context.directory.clone();
+            let path = recovering.path.clone();
+            let settings = recovering.settings.clone();
             let suspects = suspects.clone();
             let repair = self.repair.clone();
             let open = move || {
@@ -78,17 +78,20 @@ impl RepairTask {
         }
         let inbox = RepairInbox {
             repair: self.repair.clone(),
-            home: what.home.clone(),
+            home: recovering.home.clone(),
         };
-        let _registration = what.context.peers.register(what.group, Arc::new(inbox));
+        let _registration = recovering
+            .context
+            .peers
+            .register(recovering.group, Arc::new(inbox));
         let pass = RepairPass {
             repair: self.repair.clone(),
-            others: what.others(),
+            others: recovering.others(),
             votes: GroupVotes {
-                votes: what.context.votes.clone(),
-                key: what.key.into(),
+                votes: recovering.context.votes.clone(),
+                key: recovering.key.into(),
             },
-            pace: what.context.pace.clone(),
+            pace: recovering.context.pace.clone(),
         };
         while let Err(reason) = pass.run().await {
             let missing = pass.with(|repair| missing(repair)).await;

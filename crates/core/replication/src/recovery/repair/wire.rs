@@ -11,7 +11,7 @@
 //!           the snapshot travels after the head, if there is one, its u32 CRC-32 after the terms
 //! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels after the head
 //! settled   u8 version, u64 next offset, u64 term there, i64 last append time, u64 first tombstone (u64::MAX: none),
-//!           u32 CRC-32 of these and of the runs of batches, which travel after the head
+//!           u32 CRC-32 of these and of the chunks of batches, which travel after the head
 //! ```
 //! Of a snapshot that does not fit one response, the first part and then its whole length as a u64 travel after the
 //! head. Each further part is a response without a head. The CRC-32 covers the whole snapshot.
@@ -155,8 +155,8 @@ impl ReplicaLogSummary {
 
     /// The term of the entry at `index`; `None` before the log's first term, and from the log's end on.
     pub(crate) fn term_at(&self, index: LogIndex) -> Option<Term> {
-        let behind = self.terms.partition_point(|(_, first, _)| *first <= index);
-        let (term, ..) = self.terms.get(behind.checked_sub(1)?)?;
+        let after = self.terms.partition_point(|(_, first, _)| *first <= index);
+        let (term, ..) = self.terms.get(after.checked_sub(1)?)?;
         (index < self.end).then_some(*term)
     }
 
@@ -303,10 +303,10 @@ pub(crate) fn decode_settled(reply: PeerReply) -> Option<SettledPart> {
     (is_sound && head.is_empty()).then_some(part)
 }
 
-fn checksum(head: &[u8], runs: &[Bytes]) -> u32 {
+fn checksum(head: &[u8], chunks: &[Bytes]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(head);
-    runs.iter().for_each(|run| hasher.update(run));
+    chunks.iter().for_each(|chunk| hasher.update(chunk));
     hasher.finalize()
 }
 

@@ -17,7 +17,7 @@ use crate::raft::types::{Payload, RaftLogEntry, to_raft, to_term};
 
 /// The entries that a sole writer has in flight. Dropping this value gives the remaining proposers an unknown outcome.
 /// It must be dropped after any error.
-pub(super) struct SoleRounds {
+pub(super) struct SoleEntries {
     shared: Arc<GroupShared>,
     applier: Applier,
     /// The entries that are appended but not yet applied.
@@ -26,7 +26,7 @@ pub(super) struct SoleRounds {
     proposers: VecDeque<Proposer>,
 }
 
-impl SoleRounds {
+impl SoleEntries {
     pub(super) fn new(shared: Arc<GroupShared>) -> Self {
         Self {
             applier: Applier::new(shared.clone()),
@@ -94,7 +94,7 @@ impl SoleRounds {
     }
 }
 
-impl Drop for SoleRounds {
+impl Drop for SoleEntries {
     fn drop(&mut self) {
         for proposer in self.proposers.drain(..) {
             proposer.answer(WriteOutcome::Unknown);
