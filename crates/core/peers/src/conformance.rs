@@ -48,8 +48,12 @@ pub async fn test_all(brokers: &dyn ThreeBrokers) {
     a_stopped_peer_is_unreachable_until_it_restarts(brokers).await;
 }
 
-/// A delivered request: its sender, the request, and the reply slot if still unused.
-type DeliveredRequest = (Option<ReplicaId>, PeerRequest, Option<ReplySlot>);
+struct DeliveredRequest {
+    from: Option<ReplicaId>,
+    request: PeerRequest,
+    /// The reply slot, while it is unused.
+    slot: Option<ReplySlot>,
+}
 
 /// Records delivered requests.
 #[derive(Default)]
@@ -89,11 +93,11 @@ impl RecordingInbox {
 
     fn heads(&self) -> Vec<Bytes> {
         let taken = self.taken.lock();
-        taken.iter().map(|(_, r, _)| r.head.clone()).collect()
+        taken.iter().map(|it| it.request.head.clone()).collect()
     }
 
     fn slot(&self, at: usize) -> Option<ReplySlot> {
-        self.taken.lock().get_mut(at)?.2.take()
+        self.taken.lock().get_mut(at)?.slot.take()
     }
 }
 
@@ -108,7 +112,11 @@ impl GroupInbox for RecordingInbox {
         } else {
             Some(reply)
         };
-        self.taken.lock().push((from, request, slot));
+        self.taken.lock().push(DeliveredRequest {
+            from,
+            request,
+            slot,
+        });
         self.news.notify_one();
     }
 }
@@ -197,7 +205,7 @@ async fn requests_arrive_in_order_and_are_answered(brokers: &dyn ThreeBrokers) {
         .taken
         .lock()
         .iter()
-        .all(|taken| taken.0 == Some(ReplicaId::new(0)));
+        .all(|taken| taken.from == Some(ReplicaId::new(0)));
     assert!(from, "the sender is named");
 }
 
@@ -319,7 +327,7 @@ async fn entries_arrive_unchanged(brokers: &dyn ThreeBrokers) {
         let reply = call(brokers, 1, 2, request.clone(), SOON).await;
         let reply = reply.unwrap_or_else(|error| panic!("{error}"));
         assert!(reply.entries == entries, "the reply's entries differ");
-        let arrived = echo.taken.lock().pop().map(|taken| taken.1);
+        let arrived = echo.taken.lock().pop().map(|taken| taken.request);
         assert!(arrived == Some(request), "the delivered request differs");
     }
 }

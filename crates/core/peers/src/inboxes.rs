@@ -16,8 +16,14 @@ pub struct Inboxes {
 
 #[derive(Default)]
 struct RegisteredInboxes {
-    open: HashMap<GroupId, (u64, Arc<dyn GroupInbox>)>,
+    open: HashMap<GroupId, RegisteredInbox>,
     registered: u64,
+}
+
+struct RegisteredInbox {
+    /// The registration's number, so that dropping a replaced registration does not end its successor.
+    number: u64,
+    inbox: Arc<dyn GroupInbox>,
 }
 
 impl Inboxes {
@@ -31,7 +37,7 @@ impl Inboxes {
             let mut groups = inboxes.groups.write();
             groups.registered += 1;
             let number = groups.registered;
-            groups.open.insert(group, (number, inbox));
+            groups.open.insert(group, RegisteredInbox { number, inbox });
             number
         };
         let inboxes = Arc::downgrade(inboxes);
@@ -54,7 +60,7 @@ impl Inboxes {
             groups
                 .open
                 .get(&request.group)
-                .map(|(_, inbox)| inbox.clone())
+                .map(|open| open.inbox.clone())
         };
         let Some(inbox) = inbox else {
             return false;
@@ -71,7 +77,10 @@ impl Inboxes {
     fn end(&self, group: GroupId, number: u64) {
         let ended = {
             let mut groups = self.groups.write();
-            let is_it = groups.open.get(&group).is_some_and(|(n, _)| *n == number);
+            let is_it = groups
+                .open
+                .get(&group)
+                .is_some_and(|open| open.number == number);
             is_it.then(|| groups.open.remove(&group))
         };
         // Drop the inbox outside the lock: its destructor may run arbitrary code.

@@ -12,7 +12,7 @@ use peer_rpc::framing::MessageWriter;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
-use crate::queue::PeerQueue;
+use crate::queue::{PeerQueue, PushedRequest};
 use crate::stream::{COALESCE_BYTES, NextWrite};
 use crate::wakes::take_unless_deferred;
 use crate::wire::{PeerFrame, WireOutcome, write};
@@ -121,7 +121,7 @@ impl Outbox {
     ) -> Called {
         let deadline = Instant::now() + timeout;
         let (reply, replied) = oneshot::channel();
-        let (number, admitted) = {
+        let PushedRequest { number, admission } = {
             let mut state = self.state.lock();
             if let LinkState::Down(reason, _) = &state.link {
                 let reason = reason.clone();
@@ -139,8 +139,8 @@ impl Outbox {
             is_over: false,
         };
         async move {
-            if let Some(admitted) = admitted
-                && timeout_at(deadline, admitted).await.is_err()
+            if let Some(admission) = admission
+                && timeout_at(deadline, admission).await.is_err()
             {
                 return Err(waiting.timed_out());
             }

@@ -33,6 +33,14 @@ pub(crate) struct PeerQueue {
     held: usize,
 }
 
+/// The result of [`PeerQueue::push`].
+pub(crate) struct PushedRequest {
+    /// The request's id.
+    pub(crate) number: u64,
+    /// Resolves on admission; `None` if the request did not have to wait for capacity.
+    pub(crate) admission: Option<oneshot::Receiver<()>>,
+}
+
 struct Item {
     to: ReplicaId,
     group: GroupId,
@@ -72,14 +80,13 @@ impl PeerQueue {
         }
     }
 
-    /// Adds a request and returns its id. If it must wait for capacity, also returns a receiver that resolves on
-    /// admission.
+    /// Adds a request, which may have to wait for capacity.
     pub(crate) fn push(
         &mut self,
         to: ReplicaId,
         request: PeerRequest,
         reply: ReplySender,
-    ) -> (u64, Option<oneshot::Receiver<()>>) {
+    ) -> PushedRequest {
         let number = self.next;
         self.next += 1;
         let group = request.group;
@@ -115,7 +122,7 @@ impl PeerQueue {
             item.admitted = Some(admitted);
             admission
         });
-        (number, admission)
+        PushedRequest { number, admission }
     }
 
     /// Whether anything can be sent at once.

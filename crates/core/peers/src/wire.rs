@@ -21,7 +21,7 @@ pub(crate) use encode::write;
 /// Upper bound on a frame's size beyond its head and entries.
 pub(crate) const OVERHEAD_BYTES_MAX: usize = 64 << 10;
 
-/// A decoded frame.
+/// A decoded frame. Each request and each reply comes with its correlation id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PeerFrame {
     Hello(Hello),

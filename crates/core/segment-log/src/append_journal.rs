@@ -98,13 +98,14 @@ impl AppendJournal {
         noted: Arc<RecordedEnds>,
         ballast: Arc<Ballast>,
     ) -> Result<Self, JournalError> {
-        let (old, of_last) = left_by_crash(&*disk, runs.last()).map_err(io_error)?;
-        if !old.is_empty() {
+        let LeftoverJournals { outdated, current } =
+            left_by_crash(&*disk, runs.last()).map_err(io_error)?;
+        if !outdated.is_empty() {
             tracing::error!(
                 "an earlier version ran after an unclean stop and ignored the append journal, deleting it; after a power cut, the last acknowledged records may be lost"
             );
         }
-        files::delete(&*disk, &old).map_err(io_error)?;
+        files::delete(&*disk, &outdated).map_err(io_error)?;
         let segments = SegmentWriter {
             disk,
             noted,
@@ -112,9 +113,9 @@ impl AppendJournal {
         };
         let covered = segments.noted.covered();
         let covered_of_last = covered.filter(|covered| covered.is_current(runs.last()));
-        if !of_last.is_empty() || covered_of_last.is_some() {
+        if !current.is_empty() || covered_of_last.is_some() {
             tracing::info!("not stopped cleanly: writing back the last appends");
-            let hides_entries = segments.write_back(&of_last, covered_of_last, |_| true)?;
+            let hides_entries = segments.write_back(&current, covered_of_last, |_| true)?;
             if hides_entries && runs.follows_power_cut() {
                 tracing::error!(
                     "a power cut and damage to the append journal may have lost records acknowledged in the last 100 ms; replicas are restored from their leaders, sole replicas start with what they hold"
@@ -126,7 +127,7 @@ impl AppendJournal {
             segments.noted.cover(None)?;
             segments.sync_ends()?;
         }
-        files::delete(&*segments.disk, &of_last).map_err(io_error)?;
+        files::delete(&*segments.disk, &current).map_err(io_error)?;
         Ok(Self {
             settings,
             segments,
@@ -332,13 +333,21 @@ impl AppendJournal {
     }
 }
 
-/// Lists the journal files that a crash left: first the outdated ones, from runs before `last_run`, then the rest.
+/// The journal files that a crash left, oldest first.
+pub(crate) struct LeftoverJournals {
+    /// The files from runs before the last one, which must not be replayed.
+    pub(crate) outdated: Vec<StoredJournal>,
+    pub(crate) current: Vec<StoredJournal>,
+}
+
+/// Lists the journal files that a crash left.
 pub(crate) fn left_by_crash(
     disk: &dyn Disk,
     last_run: Option<u64>,
-) -> io::Result<(Vec<StoredJournal>, Vec<StoredJournal>)> {
+) -> io::Result<LeftoverJournals> {
     let found = files::find(disk)?.into_iter();
-    Ok(found.partition(|stored| !stored.at(0).is_current(last_run)))
+    let (current, outdated) = found.partition(|stored| stored.at(0).is_current(last_run));
+    Ok(LeftoverJournals { outdated, current })
 }
 
 fn io_error(source: io::Error) -> JournalError {

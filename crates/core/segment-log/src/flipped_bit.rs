@@ -73,7 +73,7 @@ pub(crate) fn correct_frame(
     });
     for bit in by_checksum.into_iter().chain(of_magic_and_length) {
         bit.flip(bytes);
-        if small_file::first_frame(magic, bytes).is_some_and(|(payload, _)| is_plausible(payload)) {
+        if small_file::first_frame(magic, bytes).is_some_and(|frame| is_plausible(frame.payload)) {
             return Some(bit.byte);
         }
         bit.flip(bytes);

@@ -50,7 +50,7 @@ pub fn small_files(bytes: &[u8]) -> usize {
 /// Replays the bytes as a journal; `None` if they are damaged.
 pub fn journal(bytes: &[u8]) -> Option<journal::Values> {
     let replayed = journal::replay(Path::new("journal"), bytes);
-    replayed.ok().map(|(values, _)| values)
+    replayed.ok().map(|replayed| replayed.latest)
 }
 
 /// Returns whether `name` is a segment name. Panics if a round trip differs.

@@ -144,9 +144,9 @@ impl KeyedJournal {
         for byte in correct_flipped_bits(&mut stored) {
             tracing::error!(file = %path.display(), byte, "corrected a flipped bit in a journal; nothing is lost, check the disk");
         }
-        let (latest, sound) = replay(path, &stored)?;
-        let (file, end) = rewrite(&*disk, path, &latest)
-            .or_else(|error| match stored.get(..sound) {
+        let ReplayedJournal { latest, valid_end } = replay(path, &stored)?;
+        let RewrittenJournal { file, end } = rewrite(&*disk, path, &latest)
+            .or_else(|error| match stored.get(..valid_end) {
                 Some(sound) if is_transient(&error) && !sound.is_empty() => {
                     rewrite_in_place(&*disk, path, sound)
                 }
@@ -224,7 +224,7 @@ impl KeyedJournal {
         let allowed = writer.latest.len() as u64 * COMPACT_BYTES_PER_KEY;
         if end > allowed.clamp(COMPACT_BYTES_MIN, COMPACT_BYTES_MAX) && !writer.is_new {
             match rewrite(&*self.disk, &self.path, &writer.latest) {
-                Ok((file, end)) => {
+                Ok(RewrittenJournal { file, end }) => {
                     // The old file is unlinked and must not receive further frames, even if the next step fails.
                     writer.file = file;
                     writer.end = end;
@@ -294,21 +294,24 @@ fn reserve_ahead(file: &dyn DiskFile, end: u64) {
     }
 }
 
+/// A journal file that was just written and synced.
+struct RewrittenJournal {
+    file: Arc<dyn DiskFile>,
+    /// The position of the next frame.
+    end: u64,
+}
+
 /// Replaces the journal with a one-frame file whose name is not durable yet. On error the old file remains.
-fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<(Arc<dyn DiskFile>, u64)> {
+fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<RewrittenJournal> {
     let bytes = encode(latest);
     let file = durable::replace_file(disk, path, &bytes)?;
     let end = bytes.len() as u64;
     reserve_ahead(&*file, end);
-    Ok((file, end))
+    Ok(RewrittenJournal { file, end })
 }
 
 /// Fallback without space for a new file: rewrites the valid frames in place, zeroes the rest, and syncs.
-fn rewrite_in_place(
-    disk: &dyn Disk,
-    path: &Path,
-    sound: &[u8],
-) -> io::Result<(Arc<dyn DiskFile>, u64)> {
+fn rewrite_in_place(disk: &dyn Disk, path: &Path, sound: &[u8]) -> io::Result<RewrittenJournal> {
     let file = disk.open(path)?;
     let end = sound.len() as u64;
     let behind = vec![0; file.length().saturating_sub(end) as usize];
@@ -317,17 +320,24 @@ fn rewrite_in_place(
         &[IoSlice::new(sound), IoSlice::new(&behind)],
     )?;
     file.sync()?;
-    Ok((file, end))
+    Ok(RewrittenJournal { file, end })
 }
 
-/// Returns the latest values and the end position of the valid frames.
-pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), JournalDamaged> {
+/// The content of a journal file.
+pub(crate) struct ReplayedJournal {
+    pub(crate) latest: Values,
+    /// The end position of the valid frames.
+    valid_end: usize,
+}
+
+/// Applies the frames of a journal file in order, up to a torn tail.
+pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<ReplayedJournal, JournalDamaged> {
     let mut latest = Values::new();
     let mut at = 0;
     while let Some(rest) = bytes.get(at..)
         && (rest.iter().any(|byte| *byte != 0) || (at == 0 && !rest.is_empty()))
     {
-        let Some((records, length)) = valid_frame(rest) else {
+        let Some(KeyedFrame { records, length }) = valid_frame(rest) else {
             // Each frame is synced before the next is written, so a bad frame followed by another is not a torn tail.
             let behind = rest.get(1..).unwrap_or_default();
             let begins_behind = behind.windows(MAGIC.len()).any(|bytes| bytes == MAGIC);
@@ -343,13 +353,26 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
         apply(&mut latest, records);
         at += length;
     }
-    Ok((latest, at))
+    Ok(ReplayedJournal {
+        latest,
+        valid_end: at,
+    })
 }
 
-/// The records and length of the frame at the start of `bytes`, if it is valid.
-fn valid_frame(bytes: &[u8]) -> Option<(Values, usize)> {
-    let (payload, length) = small_file::first_frame(MAGIC, bytes)?;
-    Some((decode_records(payload)?, length))
+/// A decoded frame.
+struct KeyedFrame {
+    records: Values,
+    /// The size of the frame, including its header.
+    length: usize,
+}
+
+/// Decodes the frame at the start of `bytes`, if it is valid.
+fn valid_frame(bytes: &[u8]) -> Option<KeyedFrame> {
+    let frame = small_file::first_frame(MAGIC, bytes)?;
+    Some(KeyedFrame {
+        records: decode_records(frame.payload)?,
+        length: frame.length,
+    })
 }
 
 /// Encodes values as one frame, which is also a complete journal file.
@@ -369,8 +392,8 @@ pub(crate) fn correct_flipped_bits(bytes: &mut [u8]) -> Vec<usize> {
     let mut at = 0;
     let mut corrected = Vec::new();
     while let Some(rest) = bytes.get_mut(at..) {
-        if let Some((_, length)) = small_file::first_frame(MAGIC, rest) {
-            at += length;
+        if let Some(frame) = small_file::first_frame(MAGIC, rest) {
+            at += frame.length;
         } else if let Some(byte) = correct_frame(MAGIC, rest, is_plausible) {
             corrected.push(at + byte);
         } else {
@@ -386,9 +409,13 @@ pub(crate) fn values_around_damage(bytes: &[u8]) -> Values {
     let mut latest = Values::new();
     while let Some(rest) = bytes.get(at..) {
         let frame = rest.starts_with(&MAGIC).then(|| valid_frame(rest));
-        let (records, length) = frame.flatten().unwrap_or((Values::new(), 1));
-        apply(&mut latest, records);
-        at += length;
+        match frame.flatten() {
+            Some(frame) => {
+                apply(&mut latest, frame.records);
+                at += frame.length;
+            }
+            None => at += 1,
+        }
     }
     latest
 }

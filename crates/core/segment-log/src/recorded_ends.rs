@@ -39,7 +39,7 @@ impl EndPosition {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = PayloadReader(bytes);
+        let mut fields = PayloadReader::new(bytes);
         Some(Self {
             index: LogIndex::new(fields.u64()?),
             offset: Offset::new(fields.u64()?),

@@ -86,7 +86,7 @@ pub struct LogRepair {
     segments: Vec<SurveyedSegment>,
     /// End index of the entries that may have been acknowledged. Supplied by the caller when the files cannot show it.
     reached: Option<LogIndex>,
-    /// The most recently read sparse index, cached for reads.
+    /// The most recently read sparse index and its segment's base index, cached for reads.
     index: Option<(LogIndex, Arc<SparseIndex>)>,
     settled: Option<Arc<SettledFiles>>,
 }

@@ -242,7 +242,7 @@ pub(crate) fn last_run(stored: &Values) -> Option<u64> {
 fn logs_acking_before_sync(stored: &Values) -> BTreeMap<Vec<u8>, u64> {
     let logs = stored.iter().map(|(log, bytes)| {
         // An unreadable value does not prove that the log is complete.
-        let whole_at = PayloadReader(bytes).u64().unwrap_or(0);
+        let whole_at = PayloadReader::new(bytes).u64().unwrap_or(0);
         (log.clone(), whole_at)
     });
     logs.collect()
@@ -286,7 +286,7 @@ impl RunRecord {
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = PayloadReader(bytes);
+        let mut fields = PayloadReader::new(bytes);
         if fields.u8()? != VERSION {
             return None;
         }
@@ -294,7 +294,7 @@ impl RunRecord {
         let forgot_at = fields.u64()?;
         let ended_cleanly = fields.u8()? == 1;
         let is_known = fields.u8()? == 1;
-        let cache = *fields.0.first_chunk::<{ CacheId::BYTES }>()?;
+        let cache = *fields.rest.first_chunk::<{ CacheId::BYTES }>()?;
         Some(Self {
             number,
             power_cut_at: forgot_at,

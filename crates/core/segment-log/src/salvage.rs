@@ -24,7 +24,9 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use crate::append_journal::{JournalFlawKind, JournalPosition, JournalReplay, left_by_crash};
+use crate::append_journal::{
+    JournalFlawKind, JournalPosition, JournalReplay, LeftoverJournals, left_by_crash,
+};
 use crate::disk::{Disk, durable};
 use crate::journal::{self, JournalError, Values};
 use crate::recorded_ends::{COVERED_KEY, EndPosition, NOTED_ENDS_FILE, key};
@@ -105,8 +107,8 @@ impl SalvagedJournal {
         let corrected = journal::correct_flipped_bits(&mut bytes);
         let flipped = |byte| FileFault::new(path, format!("a flipped bit in byte {byte}"));
         Ok(match journal::replay(path, &bytes) {
-            Ok((values, _)) => Self {
-                values,
+            Ok(replayed) => Self {
+                values: replayed.latest,
                 fault: corrected.first().map(flipped),
                 is_incomplete: false,
             },
@@ -155,7 +157,7 @@ impl SalvageDirectory {
             false => SalvagedJournal::default(),
         };
         let last = last_run(&runs.values);
-        let (old, current) = left_by_crash(&*disk, last).map_err(&io)?;
+        let LeftoverJournals { outdated, current } = left_by_crash(&*disk, last).map_err(&io)?;
         let covered = ends.values.get(COVERED_KEY);
         let covered = covered.and_then(|bytes| JournalPosition::decode(bytes));
         let covered = covered.filter(|covered| covered.is_current(last));
@@ -180,7 +182,11 @@ impl SalvageDirectory {
         let hides_entries = replay.hides_entries();
         let shared = |(file, patches)| (file, Arc::new(patches));
         Ok(Self {
-            appends: old.into_iter().chain(current).map(|it| it.path).collect(),
+            appends: outdated
+                .into_iter()
+                .chain(current)
+                .map(|it| it.path)
+                .collect(),
             patches: patches.into_iter().map(shared).collect(),
             append_faults,
             hides_entries,

@@ -95,10 +95,18 @@ pub(crate) fn framed_length(bytes: &[u8]) -> Option<usize> {
     (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)
 }
 
-/// The payload and length of the frame at the start of `bytes`, if it is valid.
-pub(crate) fn first_frame(magic: [u8; 4], bytes: &[u8]) -> Option<(&[u8], usize)> {
+/// A frame that matches its checksum.
+pub(crate) struct ValidFrame<'a> {
+    pub(crate) payload: &'a [u8],
+    /// The size of the frame, including its header.
+    pub(crate) length: usize,
+}
+
+/// The frame at the start of `bytes`, if it is valid.
+pub(crate) fn first_frame(magic: [u8; 4], bytes: &[u8]) -> Option<ValidFrame<'_>> {
     let length = framed_length(bytes)?;
-    Some((decode(magic, bytes.get(..length)?).ok()?, length))
+    let payload = decode(magic, bytes.get(..length)?).ok()?;
+    Some(ValidFrame { payload, length })
 }
 
 /// Whether the frame's last byte is zero, and some other value there would match the checksum. This indicates a write
@@ -127,12 +135,19 @@ fn checksum(magic: [u8; 4], length: [u8; 4], payload: &[&[u8]]) -> u32 {
 }
 
 /// Reads numbers off the front of a payload; `None` where it ends too early.
-pub(crate) struct PayloadReader<'a>(pub(crate) &'a [u8]);
+pub(crate) struct PayloadReader<'a> {
+    /// The bytes that are not read yet.
+    pub(crate) rest: &'a [u8],
+}
 
-impl PayloadReader<'_> {
+impl<'a> PayloadReader<'a> {
+    pub(crate) fn new(payload: &'a [u8]) -> Self {
+        Self { rest: payload }
+    }
+
     pub(crate) fn u64(&mut self) -> Option<u64> {
-        let (head, rest) = self.0.split_first_chunk::<8>()?;
-        self.0 = rest;
+        let (head, rest) = self.rest.split_first_chunk::<8>()?;
+        self.rest = rest;
         Some(u64::from_be_bytes(*head))
     }
 
@@ -141,8 +156,8 @@ impl PayloadReader<'_> {
     }
 
     pub(crate) fn u8(&mut self) -> Option<u8> {
-        let (head, rest) = self.0.split_first()?;
-        self.0 = rest;
+        let (head, rest) = self.rest.split_first()?;
+        self.rest = rest;
         Some(*head)
     }
 }

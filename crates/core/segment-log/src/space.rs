@@ -118,12 +118,19 @@ struct BudgetState {
 #[derive(Debug, Default)]
 struct LogAccount {
     demand: LogDemand,
-    /// The log's first index and number of sealed segments when its largest segment was last computed.
-    sealed: Option<(LogIndex, usize)>,
+    /// The log's sealed segments when its largest segment was last computed.
+    sealed: Option<SealedExtent>,
     /// The size of the log's largest file of each [`CleanedFile`] kind.
     cleaned_bytes: [u64; 2],
     /// Whether the log's segments may grow as large as its checkpoint.
     grows_with_state: bool,
+}
+
+/// Identifies a log's sealed segments, so that a seal or a purge can be detected without listing them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SealedExtent {
+    pub(crate) first_index: LogIndex,
+    pub(crate) segments: usize,
 }
 
 /// The kind of file that the cleaner copies records out of.
@@ -230,7 +237,7 @@ impl SpaceBudget {
         &self,
         log: &Path,
         debt: SpaceDebt,
-        sealed: (LogIndex, usize),
+        sealed: SealedExtent,
         active_bytes: u64,
         largest: impl FnOnce() -> u64,
     ) {

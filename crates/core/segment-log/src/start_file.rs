@@ -46,7 +46,7 @@ impl StoredLogStart {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
-        let mut fields = PayloadReader(small_file::decode(MAGIC, bytes)?);
+        let mut fields = PayloadReader::new(small_file::decode(MAGIC, bytes)?);
         // Larger positions would overflow as the log grows.
         let position = |fields: &mut PayloadReader<'_>| fields.u64().filter(|it| *it < 1 << 62);
         let parse = |fields: &mut PayloadReader<'_>| {

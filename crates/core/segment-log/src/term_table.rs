@@ -128,7 +128,7 @@ impl TermTable {
         let starts: Option<Vec<TermStart>> = entries
             .iter()
             .map(|entry| {
-                let mut fields = PayloadReader(entry);
+                let mut fields = PayloadReader::new(entry);
                 Some(TermStart {
                     term: Term::new(fields.u64()?)?,
                     index: LogIndex::new(fields.u64()?),

@@ -32,8 +32,13 @@ const CLOSE_GRACE: Duration = Duration::from_secs(1);
 /// Admits new connections.
 pub(super) struct HandshakeLimiter {
     /// Oldest first. Connections that have since ended or completed their handshake are removed by the next `enter`.
-    pending: VecDeque<(IpAddr, Weak<ConnectionDeadline>)>,
+    pending: VecDeque<PendingHandshake>,
     handshake_timeout: Duration,
+}
+
+struct PendingHandshake {
+    host: IpAddr,
+    gate: Weak<ConnectionDeadline>,
 }
 
 impl HandshakeLimiter {
@@ -48,7 +53,7 @@ impl HandshakeLimiter {
     /// Admits a connection, and closes a pending one if there are too many.
     pub(super) fn enter(&mut self, from: IpAddr) -> Arc<ConnectionDeadline> {
         let is_pending = |gate: Arc<ConnectionDeadline>| !gate.is_open.load(Ordering::Acquire);
-        (self.pending).retain(|(_, gate)| gate.upgrade().is_some_and(is_pending));
+        (self.pending).retain(|pending| pending.gate.upgrade().is_some_and(is_pending));
         if self.pending.len() >= HANDSHAKES_MAX
             && let Some(oldest) = self.remove_oldest_of_busiest_host()
         {
@@ -59,19 +64,21 @@ impl HandshakeLimiter {
             is_open: AtomicBool::new(false),
             ends: watch::Sender::new(Some(Instant::now() + self.handshake_timeout)),
         });
-        self.pending
-            .push_back((host_of(from), Arc::downgrade(&gate)));
+        self.pending.push_back(PendingHandshake {
+            host: host_of(from),
+            gate: Arc::downgrade(&gate),
+        });
         gate
     }
 
     fn remove_oldest_of_busiest_host(&mut self) -> Option<Arc<ConnectionDeadline>> {
         let mut counts: HashMap<IpAddr, usize> = HashMap::new();
-        for (host, _) in &self.pending {
-            *counts.entry(*host).or_default() += 1;
+        for pending in &self.pending {
+            *counts.entry(pending.host).or_default() += 1;
         }
         let most = counts.values().max();
-        let oldest = (self.pending.iter()).position(|(host, _)| counts.get(host) == most)?;
-        self.pending.remove(oldest)?.1.upgrade()
+        let oldest = (self.pending.iter()).position(|it| counts.get(&it.host) == most)?;
+        self.pending.remove(oldest)?.gate.upgrade()
     }
 }
 

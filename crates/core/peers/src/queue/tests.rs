@@ -31,9 +31,10 @@ impl Test {
             entries: Vec::new(),
         };
         let (sender, reply) = oneshot::channel();
-        let (number, room) = self.queue.push(TO, request, sender);
+        let PushedRequest { number, admission } = self.queue.push(TO, request, sender);
         self.replies.insert(number, reply);
-        self.room.extend(room.map(|room| (number, room)));
+        self.room
+            .extend(admission.map(|admission| (number, admission)));
         number
     }
 

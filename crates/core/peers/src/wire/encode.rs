@@ -85,7 +85,10 @@ fn to_body(message: PeerFrame) -> Body {
         }),
         PeerFrame::Leaders { begins, leaders } => Body::Leaders(wire::Leaders {
             begins,
-            leaders: leaders.into_iter().map(to_leader).collect(),
+            leaders: leaders
+                .into_iter()
+                .map(|(group, leadership)| to_leader(group, leadership))
+                .collect(),
         }),
         PeerFrame::Numbers(numbers) => Body::Numbers(wire::BrokerNumbers {
             disk_bytes: numbers.disk_bytes,
@@ -181,7 +184,7 @@ fn to_round(round: PromiseRound) -> wire::Round {
     }
 }
 
-fn to_leader((group, leadership): (GroupId, GroupLeadership)) -> wire::Leader {
+fn to_leader(group: GroupId, leadership: GroupLeadership) -> wire::Leader {
     wire::Leader {
         group: group_bytes(group),
         term: leadership.term,

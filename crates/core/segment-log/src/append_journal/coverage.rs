@@ -30,7 +30,7 @@ impl JournalPosition {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = PayloadReader(bytes);
+        let mut fields = PayloadReader::new(bytes);
         Some(Self {
             run: fields.u64()?,
             frames_before: fields.u64()?,

@@ -113,8 +113,8 @@ pub(super) enum AppendRecord<'a> {
 
 /// The length of the frame at the start of `bytes`, if it is valid and has this mark.
 pub(super) fn length_if_valid(bytes: &[u8], mark: &FrameMark) -> Option<usize> {
-    let (payload, length) = small_file::first_frame(MAGIC, bytes)?;
-    records(payload.strip_prefix(mark)?).map(|_| length)
+    let frame = small_file::first_frame(MAGIC, bytes)?;
+    records(frame.payload.strip_prefix(mark)?).map(|_| frame.length)
 }
 
 /// Whether a payload has this mark, and all its batches match their own checksums.
@@ -149,7 +149,7 @@ fn record<'a>(rest: &mut &'a [u8]) -> Option<AppendRecord<'a>> {
         *rest = after;
         return Some(AppendRecord::Forgotten { log });
     }
-    let mut fields = PayloadReader(after);
+    let mut fields = PayloadReader::new(after);
     let segment = SegmentName {
         base_offset: Offset::new(fields.u64()?),
         base_index: LogIndex::new(fields.u64()?),
@@ -159,7 +159,7 @@ fn record<'a>(rest: &mut &'a [u8]) -> Option<AppendRecord<'a>> {
         index: LogIndex::new(fields.u64()?),
     };
     let position = fields.u64()?;
-    let (length, after) = fields.0.split_first_chunk::<4>()?;
+    let (length, after) = fields.rest.split_first_chunk::<4>()?;
     let (bytes, after) = after.split_at_checked(u32::from_be_bytes(*length) as usize)?;
     *rest = after;
     (*kind == BATCHES).then_some(AppendRecord::Batches {

@@ -18,8 +18,14 @@ use crate::repair::TolerantFile;
 /// Limits the read of an overlong file, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
-/// The index of a frame's file, and the frame's position in it.
-type FrameNumber = (usize, usize);
+/// Locates a frame in the journal. Locations compare in the order in which the frames were written.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FrameLocation {
+    /// The index of the frame's file in the journal.
+    file: usize,
+    /// The frame's position in that file.
+    byte: usize,
+}
 
 /// The writes to replay into one segment file.
 pub(crate) struct SegmentWrites<'a> {
@@ -58,8 +64,8 @@ pub(crate) struct JournalReplay<'a> {
     disk: &'a dyn Disk,
     journal: &'a [StoredJournal],
     /// The last invalidation of each log.
-    forgotten: BTreeMap<PathBuf, FrameNumber>,
-    last_damage: Option<FrameNumber>,
+    forgotten: BTreeMap<PathBuf, FrameLocation>,
+    last_damage: Option<FrameLocation>,
     pub(crate) flaws: Vec<JournalFlaw>,
 }
 
@@ -102,18 +108,23 @@ impl<'a> JournalReplay<'a> {
                 scan.is_torn = false;
             }
             replay.add_flaws(file, stored, &scan, covered);
-            for (frame, record) in scan.records(&bytes) {
+            for (byte, record) in scan.records(&bytes) {
                 if let AppendRecord::Forgotten { log } = record {
-                    replay.forgotten.insert(log, (file, frame));
+                    replay.forgotten.insert(log, FrameLocation { file, byte });
                 }
             }
         }
         let missing = covered.map(|covered| files::name(covered.run, covered.frames_before));
         if let Some(file) = missing.filter(|name| journal.iter().all(|it| it.path != *name)) {
-            replay.last_damage = Some((journal.len(), 0));
-            let byte = 0;
-            let kind = JournalFlawKind::Uncovered;
-            replay.flaws.push(JournalFlaw { file, byte, kind });
+            replay.last_damage = Some(FrameLocation {
+                file: journal.len(),
+                byte: 0,
+            });
+            replay.flaws.push(JournalFlaw {
+                file,
+                byte: 0,
+                kind: JournalFlawKind::Uncovered,
+            });
         }
         Ok(replay)
     }
@@ -136,7 +147,8 @@ impl<'a> JournalReplay<'a> {
             };
             let scan = JournalScan::of(&mut bytes);
             let mut segments: BTreeMap<PathBuf, SegmentWrites<'_>> = BTreeMap::new();
-            for (frame, record) in scan.records(&bytes) {
+            for (byte, record) in scan.records(&bytes) {
+                let frame = FrameLocation { file, byte };
                 if let AppendRecord::Batches {
                     log,
                     segment,
@@ -145,7 +157,7 @@ impl<'a> JournalReplay<'a> {
                     bytes,
                 } = record
                     && is_wanted(&log)
-                    && self.forgotten.get(&log) < Some(&(file, frame))
+                    && self.forgotten.get(&log) < Some(&frame)
                 {
                     let path = log.join(segment.log_file());
                     let writes = Vec::new();
@@ -155,7 +167,7 @@ impl<'a> JournalReplay<'a> {
                     of_segment.writes.push(ReplayedWrite {
                         position,
                         bytes,
-                        may_be_stale: Some((file, frame)) < self.last_damage,
+                        may_be_stale: Some(frame) < self.last_damage,
                     });
                 }
             }
@@ -189,7 +201,10 @@ impl<'a> JournalReplay<'a> {
             byte: byte as u64,
             kind,
         }));
-        let last = scan.damaged.last().map(|range| (file, range.start));
+        let last = scan.damaged.last().map(|range| FrameLocation {
+            file,
+            byte: range.start,
+        });
         self.last_damage = last.or(self.last_damage);
     }
 

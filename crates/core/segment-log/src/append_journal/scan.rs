@@ -86,8 +86,8 @@ impl JournalScan {
             self.corrected.extend(correct_frame(MAGIC, bytes, is_empty));
         }
         [0, EMPTY_FRAME_BYTES].into_iter().find_map(|at| {
-            let (payload, _) = small_file::first_frame(MAGIC, bytes.get(at..)?)?;
-            payload.first_chunk().copied()
+            let frame = small_file::first_frame(MAGIC, bytes.get(at..)?)?;
+            frame.payload.first_chunk().copied()
         })
     }
 }

@@ -286,7 +286,7 @@ fn compact_without_handles(calls: Range<u64>) -> bool {
             assert!(!failed.is_final, "{calls:?}: {failed}");
         }
         let stored = disk.durable_bytes(path()).unwrap();
-        let (latest, _) = replay(path(), &stored).unwrap();
+        let latest = replay(path(), &stored).unwrap().latest;
         assert_eq!(latest[&b"vote"[..]], [round], "{calls:?}");
     }
     !disk.will_lack_handles()

@@ -88,8 +88,8 @@ impl LogInner {
                 let opened =
                     at.segment
                         .open_sealed(&*self.shared.disk, &at.facts, &at.terms, at.interval);
-                let (open, is_new) = opened.map_err(|error| at.io(error))?;
-                if is_new {
+                let open = opened.map_err(|error| at.io(error))?;
+                if open.handle.is_new {
                     self.shared.opened(&at.segment);
                 }
                 open.index

@@ -23,6 +23,13 @@ pub(super) struct FlushedEnd {
     pub(super) in_files: bool,
 }
 
+/// The result of a flush whose sync succeeded.
+struct FlushOutcome {
+    durable: FlushedEnd,
+    /// The result of the write before the sync. After a transient failure, the entries written until then are durable.
+    write: Result<(), SyncFailed>,
+}
+
 impl Log {
     /// Makes everything appended so far durable, regardless of the log's durability. Blocks.
     ///
@@ -86,12 +93,12 @@ impl LogInner {
     /// Writes and syncs the staged entries, and runs their callbacks. The caller holds the `flushing` lock.
     pub(super) fn flush_locked(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
         self.record_ack_before_sync();
-        let reached = self.write_and_sync(without_journal);
-        let outcome = reached.and_then(|(reached, outcome)| {
-            if let Some(end) = self.complete(reached) {
+        let flushed = self.write_and_sync(without_journal);
+        let outcome = flushed.and_then(|flushed| {
+            if let Some(end) = self.complete(flushed.durable) {
                 self.record_end(end);
             }
-            outcome
+            flushed.write
         });
         match &outcome {
             Ok(()) if !without_journal => self.prepare_spare(),
@@ -117,34 +124,31 @@ impl LogInner {
         outcome
     }
 
-    /// Returns the new durable end and the outcome of the write. The caller holds the `flushing` lock.
-    fn write_and_sync(
-        &self,
-        without_journal: bool,
-    ) -> Result<(FlushedEnd, Result<(), SyncFailed>), SyncFailed> {
-        let (current, unsealed, written, synced, outcome) = {
-            let mut writer = self.writer.lock();
-            let outcome = self.write_staged(&mut writer, true).map(|_| ());
-            if let Err(failed) = &outcome
-                && failed.is_final
-            {
-                return Err(failed.clone());
-            }
-            let mut state = self.state.lock();
-            state.unsynced_bytes = 0;
-            let unsealed = std::mem::take(&mut writer.unsealed);
-            let current = writer.current.as_ref();
-            let current = current.map(|c| (c.file.clone(), c.segment.path.clone()));
-            let synced = match without_journal {
-                true => state.synced,
-                false => state.journaled,
-            };
-            (current, unsealed, state.written, synced, outcome)
+    /// Writes the staged entries and syncs them. The caller holds the `flushing` lock.
+    fn write_and_sync(&self, without_journal: bool) -> Result<FlushOutcome, SyncFailed> {
+        let mut writer = self.writer.lock();
+        let write = self.write_staged(&mut writer, true).map(|_| ());
+        if let Err(failed) = &write
+            && failed.is_final
+        {
+            return Err(failed.clone());
+        }
+        let mut state = self.state.lock();
+        state.unsynced_bytes = 0;
+        let unsealed = std::mem::take(&mut writer.unsealed);
+        let current = writer.current.as_ref();
+        let current = current.map(|c| (c.file.clone(), c.segment.path.clone()));
+        let synced = match without_journal {
+            true => state.synced,
+            false => state.journaled,
         };
+        let end = state.written;
+        drop(state);
+        drop(writer);
         self.seal_all(unsealed)?;
         let mut in_files = without_journal || current.is_none();
         if let Some((file, path)) = current
-            && synced < written
+            && synced < end
         {
             let began = Instant::now();
             let synced = file.sync();
@@ -154,8 +158,8 @@ impl LogInner {
             self.shared.meters.sync_seconds.record(began.elapsed());
             in_files = true;
         }
-        let end = written;
-        Ok((FlushedEnd { end, in_files }, outcome))
+        let durable = FlushedEnd { end, in_files };
+        Ok(FlushOutcome { durable, write })
     }
 
     /// Runs the callbacks of appends that are now durable. The caller holds the `flushing` lock, and must record the

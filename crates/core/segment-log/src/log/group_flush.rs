@@ -132,9 +132,10 @@ impl PendingGroupWrite<'_> {
     }
 
     fn complete(&self) -> Option<EndPosition> {
-        let end = self.end;
-        let in_files = false;
-        self.log.complete(FlushedEnd { end, in_files })
+        self.log.complete(FlushedEnd {
+            end: self.end,
+            in_files: false,
+        })
     }
 
     fn finish(self, durable: Option<EndPosition>) {

@@ -12,6 +12,7 @@ use super::LogInner;
 use super::state::LogMemoryState;
 use crate::disk::DiskFile;
 use crate::error::{ReadLogError, is_transient};
+use crate::segment::file::OpenedHandle;
 use crate::segment::scan::{ScanCursor, ScanDepth, ScanOutcome, ScannedBatch, walk};
 use crate::segment::{IndexEntry, SegmentFile, SegmentSummary, SparseIndex};
 use crate::term_table::TermTable;
@@ -164,17 +165,14 @@ impl LogInner {
         }
         self.shared.used(&at.segment);
         let disk = &*self.shared.disk;
-        let (file, entry, is_new) = match at.active_entry {
-            Some(entry) => {
-                let (file, is_new) = at.segment.open_active(disk).map_err(io)?;
-                (file, entry, is_new)
-            }
+        let (OpenedHandle { file, is_new }, entry) = match at.active_entry {
+            Some(entry) => (at.segment.open_active(disk).map_err(io)?, entry),
             None => {
-                let (open, is_new) = at
+                let open = at
                     .segment
                     .open_sealed(disk, &at.facts, &at.terms, at.interval)
                     .map_err(io)?;
-                (open.file, wanted.entry(&open.index), is_new)
+                (open.handle, wanted.entry(&open.index))
             }
         };
         if is_new {

@@ -132,7 +132,7 @@ impl LogInner {
             bytes: Bytes::new(),
         };
         let mut run = None;
-        let walked = self.collect(&mut window, (wanted, up_to, max_bytes), fetched, &mut run);
+        let walked = self.collect(&mut window, wanted, up_to, max_bytes, fetched, &mut run);
         if let Some(run) = run {
             window.serve(run, fetched)?;
         }
@@ -147,7 +147,9 @@ impl LogInner {
     fn collect(
         &self,
         window: &mut MappedWindow<'_>,
-        (wanted, up_to, max_bytes): (Offset, Offset, usize),
+        wanted: Offset,
+        up_to: Offset,
+        max_bytes: usize,
         fetched: &mut FetchedBatches,
         run: &mut Option<FetchRun>,
     ) -> Result<u64, ReadLogError> {

@@ -40,8 +40,9 @@ impl Log {
                 }
                 state.locate(SeekTarget::Offset(wanted), Offset::ZERO)?
             };
-            let limits = (up_to, max_bytes);
-            let is_full = self.inner.add_to_send(&at, limits, &mut fetched)?;
+            let is_full = self
+                .inner
+                .add_to_send(&at, up_to, max_bytes, &mut fetched)?;
             // A concurrent purge, or nothing left to read.
             if self.inner.is_cut(&at) || (fetched.next_offset == wanted && !is_full) {
                 return None;
@@ -59,7 +60,8 @@ impl LogInner {
     fn add_to_send(
         &self,
         at: &LocatedSegment,
-        (up_to, max_bytes): (Offset, usize),
+        up_to: Offset,
+        max_bytes: usize,
         fetched: &mut FetchedBatches,
     ) -> Option<bool> {
         // Leave a damaged segment to `read_from`, which reads every byte and can report the damage.

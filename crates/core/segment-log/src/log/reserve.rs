@@ -3,7 +3,7 @@
 use model::{SpaceDebt, SpacePriority};
 
 use super::Log;
-use crate::space::{NoSpace, SpaceReservation};
+use crate::space::{NoSpace, SealedExtent, SpaceReservation};
 
 impl Log {
     /// Reserves `bytes` of disk space for records before they enter Raft.
@@ -43,7 +43,10 @@ impl Log {
     /// small compared with the free space.
     pub fn set_debt(&self, debt: SpaceDebt) {
         let state = self.inner.state.lock();
-        let sealed = (state.first.index, state.sealed.len());
+        let sealed = SealedExtent {
+            first_index: state.first.index,
+            segments: state.sealed.len(),
+        };
         let active = state.active.as_ref().map_or(0, |active| active.facts.bytes);
         let largest = || state.facts().map(|facts| facts.bytes).max().unwrap_or(0);
         let budget = &self.inner.shared.budget;

@@ -33,7 +33,15 @@ struct TruncationPoint {
 /// The disk work that remains for a truncation.
 pub(super) struct PendingTruncation {
     removed: Vec<Arc<SegmentFile>>,
-    kept: Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)>,
+    kept: Option<ShortenedSegment>,
+}
+
+/// The segment that holds the truncation point.
+struct ShortenedSegment {
+    segment: Arc<SegmentFile>,
+    file: Arc<dyn DiskFile>,
+    /// The end position of the remaining batches, from which the file must be zeroed.
+    end: u64,
 }
 
 impl Log {
@@ -199,14 +207,14 @@ impl LogInner {
             // Sync after each removal: a crash must not leave a later segment without the ones before.
             sync_names()?;
         }
-        if let Some((segment, _, _)) = &leftovers.kept {
+        if let Some(ShortenedSegment { segment, .. }) = &leftovers.kept {
             remove_if_there(disk, &segment.index_path())
                 .map_err(|error| self.failure(&segment.index_path(), error))?;
         }
         // Sync the removals before zeroing: a crash must not leave a later segment after a shortened one.
         sync_names()?;
-        if let Some((segment, file, position)) = &leftovers.kept {
-            let zeroed = zero(&**file, *position).and_then(|()| file.sync());
+        if let Some(ShortenedSegment { segment, file, end }) = &leftovers.kept {
+            let zeroed = zero(&**file, *end).and_then(|()| file.sync());
             zeroed.map_err(|error| self.failure(&segment.path, error))?;
         }
         Ok(())
@@ -253,9 +261,11 @@ impl LogMemoryState {
             let mut removed = removed.iter();
             removed.any(|removed| Arc::ptr_eq(removed, &current.segment))
         });
-        let kept_segment = kept.iter().map(|(segment, _, _)| segment);
+        let kept_segment = kept.iter().map(|kept| &kept.segment);
         writer.unsealed.forget(removed.iter().chain(kept_segment));
-        if let (Some((segment, file, _)), None) = (&kept, &writer.current) {
+        if let Some(ShortenedSegment { segment, file, .. }) = &kept
+            && writer.current.is_none()
+        {
             writer.current = Some(WritableSegment::new(segment.clone(), file.clone()));
         }
         self.debug_check();
@@ -263,10 +273,7 @@ impl LogMemoryState {
     }
 
     /// Shortens the segment containing the truncation point, if any. A sealed one becomes active again.
-    fn shorten(
-        &mut self,
-        cut: TruncationPoint,
-    ) -> Option<(Arc<SegmentFile>, Arc<dyn DiskFile>, u64)> {
+    fn shorten(&mut self, cut: TruncationPoint) -> Option<ShortenedSegment> {
         let file = cut.file?;
         if self.active.is_none() {
             let sealed = self.sealed.pop_back()?;
@@ -284,7 +291,11 @@ impl LogMemoryState {
         active.index = cut.index;
         active.file.set_written(cut.facts.bytes);
         active.file.verified.lock().forget_from(cut.facts.bytes);
-        Some((active.file.clone(), file, cut.facts.bytes))
+        Some(ShortenedSegment {
+            segment: active.file.clone(),
+            file,
+            end: cut.facts.bytes,
+        })
     }
 
     /// The id of the entry before `end`.

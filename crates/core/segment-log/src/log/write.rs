@@ -81,15 +81,13 @@ impl LogInner {
         writer: &mut LogWriter,
         syncs_file: bool,
     ) -> Result<Vec<StagedEntry>, SyncFailed> {
-        let (mut staged, terms, settings) = {
-            let mut state = self.state.lock();
-            state.check()?;
-            let terms = std::mem::take(&mut state.terms_dirty).then(|| state.terms.clone());
-            let staged = std::mem::take(&mut state.staged);
-            let is_synced = syncs_file && state.settings.durability == Durability::Fsync;
-            let settings = (is_synced, state.settings.reserve_step_max);
-            (staged, terms, settings)
-        };
+        let mut state = self.state.lock();
+        state.check()?;
+        let terms = std::mem::take(&mut state.terms_dirty).then(|| state.terms.clone());
+        let mut staged = std::mem::take(&mut state.staged);
+        let is_synced = syncs_file && state.settings.durability == Durability::Fsync;
+        let step_max = state.settings.reserve_step_max;
+        drop(state);
         let mut count = 0;
         let mut bytes = 0;
         let mut outcome = self.finish_cut(writer);
@@ -98,10 +96,12 @@ impl LogInner {
         }
         for run in staged.chunk_by(|a, b| Arc::ptr_eq(&a.segment, &b.segment)) {
             if outcome.is_ok() {
-                outcome = self.write_run(writer, run, settings).map(|written| {
-                    count += run.len();
-                    bytes += written;
-                });
+                outcome = self
+                    .write_run(writer, run, is_synced, step_max)
+                    .map(|written| {
+                        count += run.len();
+                        bytes += written;
+                    });
             }
         }
         let mut state = self.state.lock();
@@ -140,11 +140,13 @@ impl LogInner {
             .map_err(|error| SyncFailed::of_write(&self.file_path(TERM_FILE), error))
     }
 
+    /// Writes entries that belong to one segment, and returns their size in bytes.
     fn write_run(
         &self,
         writer: &mut LogWriter,
         run: &[StagedEntry],
-        (is_synced, step_max): (bool, u64),
+        is_synced: bool,
+        step_max: u64,
     ) -> Result<u64, SyncFailed> {
         let (Some(first), Some(last)) = (run.first(), run.last()) else {
             return Ok(0);

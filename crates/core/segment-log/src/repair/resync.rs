@@ -117,9 +117,9 @@ impl RunStop {
     /// The index of the batch at `position`, if it begins exactly where the bad batch's header says that the bad batch
     /// ends. The caller found nothing valid in between, so that header is correct.
     fn linked(&self, position: u64, header: &BatchHeader) -> Option<LogIndex> {
-        let (bad, index) = self.header.as_ref()?;
+        let bad = self.header.as_ref()?;
         let adjoins = self.position + bad.total_bytes() as u64 == position
             && bad.end_offset() == header.base_offset();
-        index.filter(|_| adjoins).map(LogIndex::next)
+        self.index.filter(|_| adjoins).map(LogIndex::next)
     }
 }

@@ -70,8 +70,14 @@ impl ValidRun {
 #[derive(Clone, Debug, Default)]
 pub(super) struct FoundRuns {
     pub(super) runs: Vec<ValidRun>,
-    /// Position and description of the first damage.
-    pub(super) damage: Option<(u64, String)>,
+    pub(super) damage: Option<FirstDamage>,
+}
+
+/// The first damage in a segment file.
+#[derive(Clone, Debug)]
+pub(super) struct FirstDamage {
+    pub(super) byte: u64,
+    pub(super) reason: String,
 }
 
 /// The input of a search for runs in one file.
@@ -97,8 +103,10 @@ pub(super) struct RunStart {
 pub(super) struct RunStop {
     pub(super) position: u64,
     pub(super) reason: String,
-    /// The bad batch's header and presumed index, if the header parses and continues the run.
-    pub(super) header: Option<(BatchHeader, Option<LogIndex>)>,
+    /// The bad batch's header, if it parses and continues the run.
+    pub(super) header: Option<BatchHeader>,
+    /// The bad batch's presumed index, if the run's indexes are known.
+    pub(super) index: Option<LogIndex>,
 }
 
 impl RunSearch<'_> {
@@ -117,9 +125,10 @@ impl RunSearch<'_> {
                 found.runs.push(run);
             }
             let Some(stop) = stop else { break };
-            found
-                .damage
-                .get_or_insert((stop.position, stop.reason.clone()));
+            found.damage.get_or_insert(FirstDamage {
+                byte: stop.position,
+                reason: stop.reason.clone(),
+            });
             let last = found.runs.last();
             let resync = Resync {
                 search: self,
@@ -167,7 +176,8 @@ impl RunSearch<'_> {
                     let stop = RunStop {
                         position: run.end,
                         reason,
-                        header: adjoining.map(|header| (header, index)),
+                        header: adjoining,
+                        index,
                     };
                     return Ok((run, Some(stop)));
                 }
@@ -198,9 +208,9 @@ impl RunSearch<'_> {
         let last = run.count.saturating_sub(1);
         run.marks.retain(|mark| mark.nth < last);
         let from = run.marks.last().copied();
-        let (mut nth, mut position, mut offset) = from.map_or((0, run.start, run.offset), |mark| {
-            (mark.nth, mark.position, mark.offset)
-        });
+        let mut nth = from.map_or(0, |from| from.nth);
+        let mut position = from.map_or(run.start, |from| from.position);
+        let mut offset = from.map_or(run.offset, |from| from.offset);
         let mut window = ScanBuffer::default();
         while nth < last {
             let Some(header) = self.header(&mut window, position)? else {

@@ -10,7 +10,7 @@ use model::LogIndex;
 
 use super::error::RepairError;
 use super::rebuild::RebuiltFile;
-use super::runs::{FoundRuns, RunSearch, ValidRun};
+use super::runs::{FirstDamage, FoundRuns, RunSearch, ValidRun};
 use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
 use crate::disk::DiskFile;
@@ -37,7 +37,7 @@ pub(super) enum SegmentCondition {
 /// The remains of a damaged segment, and the progress of its repair.
 pub(super) struct DamagedSegment {
     pub(super) runs: Vec<ValidRun>,
-    pub(super) damage: (u64, String),
+    pub(super) damage: FirstDamage,
     /// The end that the segment must reach; `None` for the last segment, which must reach the recorded end.
     pub(super) end: Option<EndPosition>,
     /// Where the rebuilt file begins.
@@ -75,7 +75,7 @@ impl SurveyedSegment {
             return Vec::new();
         };
         let file = of.path.join(self.name.log_file());
-        let (byte, reason) = damaged.damage.clone();
+        let FirstDamage { byte, reason } = damaged.damage.clone();
         let range = |from: EndPosition, end: LogIndex| MissingRange {
             file: file.clone(),
             byte,
@@ -129,10 +129,12 @@ impl LogRepair {
         let of = |name: &str| self.path.join(name);
         let start = StoredLogStart::read(&*disk, &self.path);
         let terms = TermTable::read(&*disk, &self.path);
-        (self.start, self.lost_start) = stored(start).map_err(io_error(&of(START_FILE)))?;
-        let (terms, lost_terms) = stored(terms).map_err(io_error(&of(TERM_FILE)))?;
-        self.terms = terms.unwrap_or_default();
-        self.lost_terms = lost_terms;
+        let start = stored(start).map_err(io_error(&of(START_FILE)))?;
+        self.start = start.value;
+        self.lost_start = start.why_lost;
+        let terms = stored(terms).map_err(io_error(&of(TERM_FILE)))?;
+        self.terms = terms.value.unwrap_or_default();
+        self.lost_terms = terms.why_lost;
         // The table is durable before the first batch, so without it either nothing was written or it is lost.
         let is_gone = self.lost_terms.is_none() && self.terms.starts().is_empty();
         if is_gone
@@ -274,7 +276,7 @@ impl LogRepair {
             is_there: false,
             state: SegmentCondition::Damaged(DamagedSegment {
                 runs: Vec::new(),
-                damage: (0, reason),
+                damage: FirstDamage { byte: 0, reason },
                 end,
                 base: from,
                 build: None,
@@ -344,9 +346,10 @@ impl LogRepair {
         let base = name.base();
         let mut damaged = DamagedSegment {
             runs: found.runs,
-            damage: found
-                .damage
-                .unwrap_or_else(|| (file.length(), "the file ends".to_owned())),
+            damage: found.damage.unwrap_or_else(|| FirstDamage {
+                byte: file.length(),
+                reason: "the file ends".to_owned(),
+            }),
             end,
             base,
             build: None,
@@ -414,16 +417,28 @@ fn run_facts(name: SegmentName, run: &ValidRun) -> SegmentSummary {
     }
 }
 
+/// The result of reading a small file. Both fields are `None` if the file does not exist.
+struct SmallFileRead<T> {
+    value: Option<T>,
+    why_lost: Option<String>,
+}
+
 /// Converts the read of a small file into its value or the reason why it is lost. Fails on a transient error.
-fn stored<T, E: ToString>(
-    read: io::Result<Option<Result<T, E>>>,
-) -> io::Result<(Option<T>, Option<String>)> {
+fn stored<T, E: ToString>(read: io::Result<Option<Result<T, E>>>) -> io::Result<SmallFileRead<T>> {
+    let found = |value| SmallFileRead {
+        value,
+        why_lost: None,
+    };
+    let lost = |reason| SmallFileRead {
+        value: None,
+        why_lost: Some(reason),
+    };
     Ok(match read {
-        Ok(None) => (None, None),
-        Ok(Some(Ok(value))) => (Some(value), None),
-        Ok(Some(Err(error))) => (None, Some(error.to_string())),
+        Ok(None) => found(None),
+        Ok(Some(Ok(value))) => found(Some(value)),
+        Ok(Some(Err(error))) => lost(error.to_string()),
         Err(error) if is_transient(&error) => return Err(error),
-        Err(error) => (None, Some(error.to_string())),
+        Err(error) => lost(error.to_string()),
     })
 }
 

@@ -34,8 +34,10 @@ pub(super) struct LogGap {
     pub(super) fillers: u64,
     /// The size of the damage in the file, in bytes; `u64::MAX` if it extends to the end of the segment.
     pub(super) bytes: u64,
-    /// The terms of the entries before and after the gap.
-    pub(super) terms: (Term, Term),
+    /// The term of the entry before the gap.
+    pub(super) term_before: Term,
+    /// The term of the entry after the gap.
+    pub(super) term_after: Term,
     markers: Vec<Batch>,
 }
 
@@ -50,7 +52,8 @@ impl LogGap {
             },
             fillers: 0,
             bytes,
-            terms: (Term::ZERO, Term::MAX),
+            term_before: Term::ZERO,
+            term_after: Term::MAX,
             markers: Vec::new(),
         }
     }
@@ -80,7 +83,6 @@ impl LogGap {
     ) -> impl Iterator<Item = Batch> + 'a {
         let internal = self.fillers.saturating_sub(self.batches());
         let Range { mut start, end } = self.lost.offsets;
-        let (before, after) = self.terms;
         let mut markers = self.markers.iter().cloned();
         (0..self.fillers).map(move |nth| {
             let mut batch = match nth {
@@ -94,7 +96,7 @@ impl LogGap {
             // Only a group's first entry precedes all elections and has term 0.
             let least = Term::new(index.get().min(1)).unwrap_or(Term::ZERO);
             let term = old.term_at(index).unwrap_or(least);
-            batch.stamp(start, term.max(before).min(after));
+            batch.stamp(start, term.max(self.term_before).min(self.term_after));
             start = batch.header().end_offset();
             batch
         })

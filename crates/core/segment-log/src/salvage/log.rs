@@ -238,9 +238,10 @@ impl LogSalvage {
 
     /// Replaces all entries with a snapshot as of `last`.
     pub fn reset(&mut self, last: LogId, state: &[u8]) {
-        let purged = last;
-        let offset = self.end.offset;
-        self.start = Some(StoredLogStart { purged, offset });
+        self.start = Some(StoredLogStart {
+            purged: last,
+            offset: self.end.offset,
+        });
         self.segments = Vec::new();
         self.end = self.first();
         self.terms = TermTable::default();
@@ -265,7 +266,7 @@ impl LogSalvage {
             match piece {
                 SegmentPiece::Run { term, .. } => after = *term,
                 SegmentPiece::Made(batch) => after = batch.header().term().unwrap_or(after),
-                SegmentPiece::Gap(gap) => gap.terms.1 = after,
+                SegmentPiece::Gap(gap) => gap.term_after = after,
             }
         }
         let purged = self.start.map_or(Term::ZERO, |start| start.purged.term);
@@ -274,7 +275,7 @@ impl LogSalvage {
             let mut at = segment.name.base();
             for piece in &mut segment.pieces {
                 if let SegmentPiece::Gap(gap) = piece {
-                    gap.terms.0 = table.last().map_or(purged, |last| last.term);
+                    gap.term_before = table.last().map_or(purged, |last| last.term);
                 }
                 let mut add = |term: Option<Term>, count, end_offset| {
                     if let Some(term) = term.filter(|_| term > table.last().map(|it| it.term)) {

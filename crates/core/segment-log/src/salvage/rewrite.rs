@@ -61,8 +61,14 @@ pub struct FinishedRewrite {
 struct RewriteManifest {
     number: u64,
     report: Vec<u8>,
-    /// Each file, and whether a new file replaces it.
-    files: Vec<(PathBuf, bool)>,
+    files: Vec<RewrittenFile>,
+}
+
+/// A file that a rewrite sets aside, if it exists.
+struct RewrittenFile {
+    path: PathBuf,
+    /// Whether a new file replaces this one.
+    has_successor: bool,
 }
 
 impl DirectoryRewrite {
@@ -107,10 +113,10 @@ impl DirectoryRewrite {
             }
             return Err(error);
         }
-        let files = self
-            .files
-            .iter()
-            .map(|(file, new)| (file.clone(), new.is_some()));
+        let files = self.files.iter().map(|(file, new)| RewrittenFile {
+            path: file.clone(),
+            has_successor: new.is_some(),
+        });
         let manifest = RewriteManifest {
             number,
             report,
@@ -185,9 +191,10 @@ impl NewContent {
 impl RewriteManifest {
     fn finish(self, disk: &dyn Disk) -> Result<FinishedRewrite, SalvageError> {
         let set_aside = Path::new(SET_ASIDE_DIRECTORY).join(self.number.to_string());
-        for (file, has_successor) in &self.files {
-            let replaced = replace(disk, file, &set_aside.join(file), *has_successor);
-            replaced.map_err(SalvageError::at(file))?;
+        for file in &self.files {
+            let path = &file.path;
+            let replaced = replace(disk, path, &set_aside.join(path), file.has_successor);
+            replaced.map_err(SalvageError::at(path))?;
         }
         let report = self.report;
         let path = set_aside.join(REPORT_FILE);
@@ -203,23 +210,26 @@ impl RewriteManifest {
             .map(u64::to_be_bytes)
             .concat();
         bytes.extend_from_slice(&self.report);
-        for (file, has_successor) in &self.files {
-            bytes.push(u8::from(*has_successor));
-            bytes.extend_from_slice(file.as_os_str().as_encoded_bytes());
+        for file in &self.files {
+            bytes.push(u8::from(file.has_successor));
+            bytes.extend_from_slice(file.path.as_os_str().as_encoded_bytes());
             bytes.push(0);
         }
         small_file::encode(MAGIC, &bytes)
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = PayloadReader(small_file::decode(MAGIC, bytes).ok()?);
+        let mut fields = PayloadReader::new(small_file::decode(MAGIC, bytes).ok()?);
         let number = fields.u64()?;
         let length = usize::try_from(fields.u64()?).ok()?;
-        let (report, mut rest) = fields.0.split_at_checked(length)?;
+        let (report, mut rest) = fields.rest.split_at_checked(length)?;
         let mut files = Vec::new();
         while let Some((has_successor, after)) = rest.split_first() {
             let (file, after) = after.split_at(after.iter().position(|byte| *byte == 0)?);
-            files.push((std::str::from_utf8(file).ok()?.into(), *has_successor == 1));
+            files.push(RewrittenFile {
+                path: std::str::from_utf8(file).ok()?.into(),
+                has_successor: *has_successor == 1,
+            });
             rest = after.get(1..)?;
         }
         let report = report.to_vec();

@@ -56,7 +56,8 @@ impl<'a> SalvageScan<'a> {
     /// Starts a scan of a segment. `term` is the term of the entry before the segment.
     pub(super) fn new(
         source: SegmentSource,
-        (name, term): (SegmentName, Term),
+        name: SegmentName,
+        term: Term,
         terms: Option<&'a TermTable>,
         offset_max: Option<Offset>,
     ) -> Self {
@@ -180,6 +181,7 @@ impl<'a> SalvageScan<'a> {
         Ok(true)
     }
 
+    /// The position and the header of the first valid batch after the damage.
     fn next_valid(&mut self) -> io::Result<Option<(u64, BatchHeader)>> {
         // A record's value may look like a batch, so first try the position that the bad batch's own length gives.
         let bad = self.header_at(self.position)?;

@@ -18,7 +18,21 @@ pub(super) const WINDOW_BYTES: u64 = 256 << 10;
 
 /// The append journal's writes to one segment file, in order.
 #[derive(Default)]
-pub(super) struct SegmentPatches(Vec<(u64, Vec<u8>)>);
+pub(super) struct SegmentPatches {
+    writes: Vec<SegmentPatch>,
+}
+
+struct SegmentPatch {
+    position: u64,
+    bytes: Vec<u8>,
+}
+
+impl SegmentPatch {
+    /// The position after the last written byte.
+    fn end(&self) -> u64 {
+        self.position + self.bytes.len() as u64
+    }
+}
 
 pub(super) type PatchesByFile = BTreeMap<std::path::PathBuf, Arc<SegmentPatches>>;
 
@@ -36,7 +50,10 @@ impl SegmentPatches {
         };
         for write in &journaled.writes {
             if !write.is_superseded(&file)? {
-                self.0.push((write.position, write.bytes.to_vec()));
+                self.writes.push(SegmentPatch {
+                    position: write.position,
+                    bytes: write.bytes.to_vec(),
+                });
             }
         }
         Ok(())
@@ -44,11 +61,11 @@ impl SegmentPatches {
 
     /// Applies the writes to the segment file and syncs it.
     pub(super) fn apply(&self, disk: &dyn Disk, path: &Path) -> io::Result<()> {
-        if self.0.is_empty() {
+        if self.writes.is_empty() {
             return Ok(());
         }
         let file = disk.open(path)?;
-        for (position, bytes) in &self.0 {
+        for SegmentPatch { position, bytes } in &self.writes {
             file.write_at(FilePosition::new(*position), &[IoSlice::new(bytes)])?;
         }
         file.sync()
@@ -59,7 +76,10 @@ pub(super) struct SegmentSource {
     file: TolerantFile,
     patches: Arc<SegmentPatches>,
     pub(super) length: u64,
-    window: (u64, Bytes),
+    /// The bytes that were read last.
+    buffer: Bytes,
+    /// The position of `buffer` in the file.
+    buffer_start: u64,
 }
 
 impl SegmentSource {
@@ -69,10 +89,11 @@ impl SegmentSource {
         patches: Arc<SegmentPatches>,
     ) -> io::Result<Self> {
         let file = TolerantFile::new(disk.open(path)?);
-        let ends = patches.0.iter().map(|(at, bytes)| at + bytes.len() as u64);
+        let ends = patches.writes.iter().map(SegmentPatch::end);
         Ok(Self {
             length: ends.fold(file.length(), u64::max),
-            window: (0, Bytes::new()),
+            buffer: Bytes::new(),
+            buffer_start: 0,
             file,
             patches,
         })
@@ -82,13 +103,15 @@ impl SegmentSource {
     pub(super) fn get(&mut self, position: u64, length: u64) -> io::Result<Bytes> {
         let position = position.min(self.length);
         let end = position.saturating_add(length).min(self.length);
-        let (start, held) = &self.window;
-        if position < *start || end > start + held.len() as u64 {
+        if position < self.buffer_start || end > self.buffer_start + self.buffer.len() as u64 {
             let ahead = end.max(position + WINDOW_BYTES).min(self.length);
-            self.window = (position, self.read(position, ahead)?.into());
+            self.buffer = self.read(position, ahead)?.into();
+            self.buffer_start = position;
         }
-        let (start, held) = &self.window;
-        Ok(held.slice((position - start) as usize..(end - start) as usize))
+        let start = self.buffer_start;
+        Ok(self
+            .buffer
+            .slice((position - start) as usize..(end - start) as usize))
     }
 
     fn read(&self, start: u64, end: u64) -> io::Result<Vec<u8>> {
@@ -97,12 +120,13 @@ impl SegmentSource {
             self.file.read_at(FilePosition::new(start), &mut buffer)?;
         }
         buffer.resize((end - start) as usize, 0);
-        for (at, bytes) in &self.patches.0 {
-            let from = start.max(*at);
-            let to = end.min(at + bytes.len() as u64);
+        for patch in &self.patches.writes {
+            let at = patch.position;
+            let from = start.max(at);
+            let to = end.min(patch.end());
             if from < to {
                 buffer[(from - start) as usize..(to - start) as usize]
-                    .copy_from_slice(&bytes[(from - at) as usize..(to - at) as usize]);
+                    .copy_from_slice(&patch.bytes[(from - at) as usize..(to - at) as usize]);
             }
         }
         Ok(buffer)

@@ -157,7 +157,7 @@ impl LogSurvey {
         self.log
             .faults
             .push(FileFault::new(file, "the file is missing"));
-        self.add_damaged(name, Vec::new(), (name.base_offset, true), next)
+        self.add_damaged(name, Vec::new(), name.base_offset, true, next)
     }
 
     /// Scans a segment and adds it to the log. Returns false if the log ends in this segment.
@@ -172,7 +172,7 @@ impl LogSurvey {
         let terms = self.has_terms.then_some(&self.log.old_terms);
         let recorded = self.log.recorded.filter(|_| !self.is_end_lost);
         let offset_max = next.or(recorded).map(|end| end.offset);
-        let mut scan = SalvageScan::new(source, (name, self.term), terms, offset_max);
+        let mut scan = SalvageScan::new(source, name, self.term, terms, offset_max);
         let mut first_bad = None;
         let mut is_torn = false;
         loop {
@@ -202,7 +202,7 @@ impl LogSurvey {
         }
         let Some(index) = index.filter(|_| is_torn || !has_rest && !pieces.is_empty()) else {
             let ends_in_gap = ends_in_garbage || next.is_some() && has_rest || index.is_some();
-            self.add_damaged(name, pieces, (offset, ends_in_gap), next)?;
+            self.add_damaged(name, pieces, offset, ends_in_gap, next)?;
             return Ok(next.is_some());
         };
         self.log.end = EndPosition { index, offset };
@@ -223,7 +223,8 @@ impl LogSurvey {
         &mut self,
         name: SegmentName,
         mut pieces: Vec<SegmentPiece>,
-        (offset, ends_in_gap): (Offset, bool),
+        offset: Offset,
+        ends_in_gap: bool,
         next: Option<EndPosition>,
     ) -> Result<(), SalvageError> {
         let end = next.or(self.log.recorded).unwrap_or(name.base());

@@ -19,10 +19,16 @@ use crate::term_table::TermTable;
 /// Limits the read caused by a damaged length. The index of a 128 MiB segment is about 1 MiB.
 const INDEX_BYTES_MAX: usize = 1 << 30;
 
-/// An open file with its index in memory.
-#[derive(Clone)]
-pub(crate) struct OpenSegment {
+/// An open segment file.
+pub(crate) struct OpenedHandle {
     pub(crate) file: Arc<dyn DiskFile>,
+    /// Whether the call that returned this handle opened the file or loaded its index.
+    pub(crate) is_new: bool,
+}
+
+/// An open file with its index in memory.
+pub(crate) struct OpenSegment {
+    pub(crate) handle: OpenedHandle,
     pub(crate) index: Arc<SparseIndex>,
 }
 
@@ -39,13 +45,14 @@ struct SegmentHandle {
 }
 
 impl SegmentHandle {
-    /// Returns the handle and whether this call opened it. Readers and the writer share it, because each handle caches
-    /// its own length.
-    fn open(&mut self, disk: &dyn Disk, path: &Path) -> io::Result<(Arc<dyn DiskFile>, bool)> {
-        match &self.file {
-            Some(file) => Ok((file.clone(), false)),
-            None => Ok((self.file.insert(disk.open(path)?).clone(), true)),
-        }
+    /// Opens the file if needed. Readers and the writer share the handle, because each handle caches its own length.
+    fn open(&mut self, disk: &dyn Disk, path: &Path) -> io::Result<OpenedHandle> {
+        let is_new = self.file.is_none();
+        let file = match &self.file {
+            Some(file) => file.clone(),
+            None => self.file.insert(disk.open(path)?).clone(),
+        };
+        Ok(OpenedHandle { file, is_new })
     }
 
     /// Takes the parts that can be reloaded from disk: the file, and the index unless it is the only copy.
@@ -131,7 +138,7 @@ impl SegmentFile {
     /// Reopens the file that [`SegmentFile::detach`] closed, so that the log can write to it.
     pub(crate) fn open_to_write(&self, disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
         let mut held = self.held.lock();
-        let (file, _) = held.open(disk, &self.path)?;
+        let file = held.open(disk, &self.path)?.file;
         held.is_written_to = true;
         Ok(file)
     }
@@ -191,23 +198,23 @@ impl SegmentFile {
         self.last_used.load(Ordering::Relaxed)
     }
 
-    /// The file of the active segment, and whether it was opened now.
-    pub(crate) fn open_active(&self, disk: &dyn Disk) -> io::Result<(Arc<dyn DiskFile>, bool)> {
+    /// Opens the active segment if needed.
+    pub(crate) fn open_active(&self, disk: &dyn Disk) -> io::Result<OpenedHandle> {
         self.held.lock().open(disk, &self.path)
     }
 
-    /// Opens the sealed segment if needed, reading or rebuilding its index. The flag is whether this call opened it.
+    /// Opens the sealed segment if needed, reading or rebuilding its index.
     pub(crate) fn open_sealed(
         &self,
         disk: &dyn Disk,
         facts: &SegmentSummary,
         terms: &TermTable,
         interval: u64,
-    ) -> io::Result<(OpenSegment, bool)> {
+    ) -> io::Result<OpenSegment> {
         let mut held = self.held.lock();
         if let Some(index) = held.index.clone() {
-            let (file, is_new) = held.open(disk, &self.path)?;
-            return Ok((OpenSegment { file, index }, is_new));
+            let handle = held.open(disk, &self.path)?;
+            return Ok(OpenSegment { handle, index });
         }
         let file = match &held.file {
             Some(file) => file.clone(),
@@ -222,7 +229,8 @@ impl SegmentFile {
         let index = Arc::new(index);
         held.file = Some(file.clone());
         held.index = Some(index.clone());
-        Ok((OpenSegment { file, index }, true))
+        let handle = OpenedHandle { file, is_new: true };
+        Ok(OpenSegment { handle, index })
     }
 }
 

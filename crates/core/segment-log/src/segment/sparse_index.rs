@@ -145,7 +145,7 @@ impl SparseIndex {
         } else {
             MAGIC
         };
-        let mut fields = PayloadReader(small_file::decode(magic, bytes)?);
+        let mut fields = PayloadReader::new(small_file::decode(magic, bytes)?);
         let mut facts = take_facts(&mut fields).ok_or(SmallFileError::Malformed)?;
         let aborted = match has_aborted {
             true => AbortedIndex::decode(&mut fields).ok_or(SmallFileError::Malformed)?,
@@ -153,7 +153,7 @@ impl SparseIndex {
         };
         facts.aborted_from = aborted.first_offset();
         let mut entries = Vec::new();
-        while !fields.0.is_empty() {
+        while !fields.rest.is_empty() {
             entries.push(take_entry(&mut fields).ok_or(SmallFileError::Malformed)?);
         }
         let sound = entries.is_sorted_by(|a: &IndexEntry, b| {

@@ -88,7 +88,7 @@ impl SettledFooter {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
-        Self::parse(PayloadReader(small_file::decode(MAGIC, bytes)?))
+        Self::parse(PayloadReader::new(small_file::decode(MAGIC, bytes)?))
             .ok_or(SmallFileError::Malformed)
     }
 
@@ -98,7 +98,7 @@ impl SettledFooter {
         let mut offset = first_offset;
         let mut byte = 0;
         let mut blocks = Vec::new();
-        while !fields.0.is_empty() || blocks.is_empty() {
+        while !fields.rest.is_empty() || blocks.is_empty() {
             let block = SettledBlock {
                 offsets: offset..fields.u64().map(Offset::new).filter(|it| *it > offset)?,
                 bytes: byte..fields.u64().filter(|it| *it > byte)?,

@@ -112,7 +112,7 @@ impl SettledManifest {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
-        Self::parse(PayloadReader(small_file::decode(MAGIC, bytes)?))
+        Self::parse(PayloadReader::new(small_file::decode(MAGIC, bytes)?))
             .ok_or(SmallFileError::Malformed)
     }
 
@@ -120,7 +120,7 @@ impl SettledManifest {
         let start = Offset::new(fields.u64()?);
         let files = Vec::new();
         let mut manifest = Self { start, files };
-        while !fields.0.is_empty() {
+        while !fields.rest.is_empty() {
             let first_offset = manifest.end();
             manifest.files.push(SettledEntry {
                 id: fields.u64()?,

@@ -53,8 +53,15 @@ pub struct SettledWriter {
     pub(super) files: Arc<SettledFiles>,
     pub(super) encoder: SettledEncoder,
     first_tombstone: Option<Offset>,
-    created: Option<(u64, Arc<dyn DiskFile>)>,
+    created: Option<UnfinishedSettledFile>,
     pub(super) steps: SyncSteps,
+}
+
+/// A settled file that was created and is not in the manifest yet.
+#[derive(Clone)]
+struct UnfinishedSettledFile {
+    id: u64,
+    file: Arc<dyn DiskFile>,
 }
 
 impl SettledFiles {
@@ -125,7 +132,7 @@ impl SettledWriter {
         let _space = shared
             .budget
             .reserve(&*shared.disk, &self.files.path, bytes)?;
-        let (id, file) = self.file()?;
+        let UnfinishedSettledFile { id, file } = self.file()?;
         let clock = &*self.files.shared.clock;
         let unwritten = &self.encoder.unwritten;
         let written = self.steps.append(&*file, unwritten, clock);
@@ -137,7 +144,7 @@ impl SettledWriter {
     /// replaces the files that it overlaps, and deletes them. The next file begins at `end`.
     pub fn commit(&mut self, end: SettledEnd, last_append: Timestamp) -> Result<(), SettleError> {
         self.flush()?;
-        let (id, file) = self.file()?;
+        let UnfinishedSettledFile { id, file } = self.file()?;
         self.created = None;
         let encoder = mem::replace(&mut self.encoder, SettledEncoder::new(end.offset));
         let fits = encoder.end_offset() <= end.offset;
@@ -157,7 +164,7 @@ impl SettledWriter {
         self.store(manifest)
     }
 
-    fn file(&mut self) -> Result<(u64, Arc<dyn DiskFile>), SettleError> {
+    fn file(&mut self) -> Result<UnfinishedSettledFile, SettleError> {
         if let Some(created) = &self.created {
             return Ok(created.clone());
         }
@@ -168,7 +175,10 @@ impl SettledWriter {
             state.next_id - 1
         };
         let file = self.change(&self.files.file_path(id), |disk, path| disk.create(path))?;
-        Ok(self.created.insert((id, file)).clone())
+        Ok(self
+            .created
+            .insert(UnfinishedSettledFile { id, file })
+            .clone())
     }
 
     /// Replaces the manifest, and only then deletes the files that it does not name.

@@ -10,13 +10,21 @@ use segment_log::{Log, ReadFromError};
 use crate::harness::{Chance, id, ignore, open, path, records, seeds, small_segments};
 
 /// A producer's record, or its marker. Each has one offset.
-type Entry = (u64, Option<TransactionOutcome>);
+#[derive(Clone, Copy)]
+struct Entry {
+    producer: u64,
+    /// The marker's outcome; `None` for a record.
+    outcome: Option<TransactionOutcome>,
+}
 
-fn append(log: &Log, model: &mut Vec<Entry>, (producer, outcome): Entry) {
+fn append(log: &Log, model: &mut Vec<Entry>, entry: Entry) {
+    let Entry { producer, outcome } = entry;
     let offset = model.len() as u64;
     let id = ProducerId::new(producer);
-    let own = (0..model.len()).rev().filter(|at| model[*at].0 == producer);
-    let first = own.take_while(|at| model[*at].1.is_none()).last();
+    let own = (0..model.len())
+        .rev()
+        .filter(|at| model[*at].producer == producer);
+    let first = own.take_while(|at| model[*at].outcome.is_none()).last();
     let mut batch = records(offset, 1, 1, 100, 0);
     batch.set_transactional_producer(ProducerStamp {
         id,
@@ -35,7 +43,7 @@ fn append(log: &Log, model: &mut Vec<Entry>, (producer, outcome): Entry) {
     }
     log.append(LogIndex::new(offset), vec![batch], ignore())
         .unwrap();
-    model.push((producer, outcome));
+    model.push(entry);
 }
 
 fn remove_indexes(disk: &SimulatedDisk) {
@@ -57,9 +65,9 @@ fn check_read(log: &Log, model: &[Entry], from: Offset, bytes: usize) {
         let rest = &model[*offset as usize..];
         let outcome = rest
             .iter()
-            .filter(|it| it.0 == rest[0].0)
-            .find_map(|it| it.1);
-        rest[0].1.is_none() && outcome != Some(TransactionOutcome::Abort)
+            .filter(|it| it.producer == rest[0].producer)
+            .find_map(|it| it.outcome);
+        rest[0].outcome.is_none() && outcome != Some(TransactionOutcome::Abort)
     };
     assert_eq!(
         Vec::from_iter(found.map(|batch| batch.header().base_offset().get())),
@@ -78,10 +86,10 @@ fn a_filtered_read_has_exactly_the_records_that_are_not_aborted() {
         for _ in 0..15 {
             for _ in 0..20 {
                 let outcomes = [TransactionOutcome::Abort, TransactionOutcome::Commit];
-                let entry = (
-                    chance.below(3),
-                    outcomes.get(chance.below(8) as usize).copied(),
-                );
+                let entry = Entry {
+                    producer: chance.below(3),
+                    outcome: outcomes.get(chance.below(8) as usize).copied(),
+                };
                 append(&log, &mut model, entry);
             }
             log.sync().unwrap();
@@ -112,11 +120,11 @@ fn a_marker_that_damage_or_a_purge_hides_is_an_error() {
     let log = open(&disk, &small_segments()).unwrap();
     let mut model = Vec::new();
     for at in 0..40 {
-        append(
-            &log,
-            &mut model,
-            (1, (at == 12).then_some(TransactionOutcome::Abort)),
-        );
+        let entry = Entry {
+            producer: 1,
+            outcome: (at == 12).then_some(TransactionOutcome::Abort),
+        };
+        append(&log, &mut model, entry);
     }
     log.sync().unwrap();
     drop(log);

@@ -8,8 +8,16 @@ use crate::harness::{
     directory, entries, fill, first_file, ignore, open, path, records, small_segments,
 };
 
+struct ThreeEntries {
+    disk: SimulatedDisk,
+    /// The end position of the first two entries.
+    two: u64,
+    /// The end position of all three.
+    three: u64,
+}
+
 /// A log with two durable entries, recorded or not, and one unsynced entry.
-fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {
+fn written(is_noted: bool) -> ThreeEntries {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), LogSettings::default()).unwrap();
@@ -21,14 +29,19 @@ fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {
     let two = log.segments()[0].bytes;
     fill(&log, 3);
     log.sync().unwrap();
-    (disk.clone(), two, log.segments()[0].bytes)
+    let three = log.segments()[0].bytes;
+    ThreeEntries {
+        disk: disk.clone(),
+        two,
+        three,
+    }
 }
 
 #[test]
 fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_continues() {
-    let (_, two, three) = written(true);
+    let ThreeEntries { two, three, .. } = written(true);
     for cut in two..three {
-        let (disk, ..) = written(true);
+        let disk = written(true).disk;
         disk.kill();
         let file = disk.mount().open(&first_file()).unwrap();
         file.set_length(cut).unwrap();
@@ -46,9 +59,9 @@ fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_continues() {
 
 #[test]
 fn a_flipped_bit_above_the_noted_end_cuts_the_tail() {
-    let (_, two, three) = written(true);
+    let ThreeEntries { two, three, .. } = written(true);
     for byte in two..three {
-        let (disk, ..) = written(true);
+        let disk = written(true).disk;
         disk.kill();
         disk.flip_bit(&first_file(), byte, (byte % 8) as u32)
             .unwrap();
@@ -59,9 +72,9 @@ fn a_flipped_bit_above_the_noted_end_cuts_the_tail() {
 
 #[test]
 fn a_flipped_bit_below_the_noted_end_is_damage_with_file_and_byte() {
-    let (_, two, _) = written(true);
+    let two = written(true).two;
     for byte in 0..two {
-        let (disk, ..) = written(true);
+        let disk = written(true).disk;
         disk.kill();
         disk.flip_bit(&first_file(), byte, (byte % 8) as u32)
             .unwrap();
@@ -89,7 +102,7 @@ fn a_flipped_bit_below_the_noted_end_is_damage_with_file_and_byte() {
 
 #[test]
 fn zeros_below_the_noted_end_are_damage_and_never_truncated() {
-    let (disk, two, _) = written(true);
+    let ThreeEntries { disk, two, .. } = written(true);
     disk.kill();
     disk.mount()
         .open(&first_file())
@@ -111,7 +124,7 @@ fn zeros_below_the_noted_end_are_damage_and_never_truncated() {
 
 #[test]
 fn a_missing_file_below_the_noted_end_is_damage() {
-    let (disk, ..) = written(true);
+    let disk = written(true).disk;
     disk.kill();
     disk.mount().remove_file(&first_file()).unwrap();
     assert!(matches!(
@@ -122,7 +135,7 @@ fn a_missing_file_below_the_noted_end_is_damage() {
 
 #[test]
 fn without_a_note_even_the_first_batch_is_a_torn_tail() {
-    let (disk, ..) = written(false);
+    let disk = written(false).disk;
     disk.kill();
     disk.flip_bit(&first_file(), 70, 0).unwrap();
     let log = open(&disk, &LogSettings::default()).unwrap();
@@ -201,7 +214,7 @@ fn the_index_of_a_segment_that_lacks_its_last_batches_is_kept() {
 
 #[test]
 fn a_batch_whose_term_is_not_the_tables_is_damage() {
-    let (disk, ..) = written(true);
+    let disk = written(true).disk;
     disk.kill();
     // The last byte of the first batch's leader epoch, which its CRC does not cover.
     disk.flip_bit(&first_file(), 15, 2).unwrap();

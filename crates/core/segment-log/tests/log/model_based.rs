@@ -69,12 +69,17 @@ impl Model {
     }
 }
 
+struct OpenLog {
+    directory: Arc<LogDirectory>,
+    log: Log,
+}
+
 struct Run {
     disk: SimulatedDisk,
     settings: LogSettings,
     journal: AppendJournalSettings,
     chance: Chance,
-    directory: Option<(Arc<LogDirectory>, Log)>,
+    open: Option<OpenLog>,
     model: Model,
     acknowledged: Arc<AtomicU64>,
     term: u64,
@@ -108,7 +113,7 @@ fn run_all(durability: Durability) {
                 _ => AppendJournalSettings::default(),
             },
             chance: Chance(seed),
-            directory: None,
+            open: None,
             model: Model::default(),
             acknowledged: Arc::default(),
             term: 1,
@@ -122,7 +127,7 @@ fn run_all(durability: Durability) {
 
 impl Run {
     fn log(&self) -> Log {
-        self.directory.as_ref().unwrap().1.clone()
+        self.open.as_ref().unwrap().log.clone()
     }
 
     fn step(&mut self) {
@@ -138,15 +143,15 @@ impl Run {
             12 => self.purge(),
             13 => self.log().roll().is_ok(),
             14 => {
-                self.directory.as_ref().unwrap().0.record_ends();
+                self.open.as_ref().unwrap().directory.record_ends();
                 true
             }
             16 | 17 => {
-                self.directory.as_ref().unwrap().0.run_flush();
+                self.open.as_ref().unwrap().directory.run_flush();
                 true
             }
             18 => {
-                crowd_out(&self.directory.as_ref().unwrap().0);
+                crowd_out(&self.open.as_ref().unwrap().directory);
                 true
             }
             15 => return self.end_of_process(&[before]),
@@ -242,7 +247,7 @@ impl Run {
     fn end_of_process(&mut self, candidates: &[Model]) {
         let is_kill = self.chance.below(3) == 0;
         loop {
-            self.directory = None;
+            self.open = None;
             if is_kill {
                 self.disk.kill();
             } else {
@@ -298,7 +303,7 @@ impl Run {
         }
         self.model.safe_end = self.model.safe_end.min(self.model.end());
         self.acknowledged.store(0, Ordering::SeqCst);
-        self.directory = Some((directory, log));
+        self.open = Some(OpenLog { directory, log });
         self.check();
     }
 

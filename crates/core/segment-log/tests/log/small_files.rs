@@ -9,8 +9,16 @@ use segment_log::disk::{Disk, SimulatedDisk, durable};
 
 use crate::harness::{directory, entries, fill, id, ignore, internal, open, path, small_segments};
 
-/// A log with every kind of small file; its disk, its entries as bytes, its checkpoints' bases.
-fn stored() -> (SimulatedDisk, Vec<Bytes>, Vec<LogIndex>) {
+struct StoredLog {
+    disk: SimulatedDisk,
+    /// The entries that are not purged.
+    kept: Vec<Bytes>,
+    /// The bases of the checkpoints.
+    bases: Vec<LogIndex>,
+}
+
+/// A log with every kind of small file.
+fn stored() -> StoredLog {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), small_segments()).unwrap();
@@ -30,7 +38,7 @@ fn stored() -> (SimulatedDisk, Vec<Bytes>, Vec<LogIndex>) {
     drop(log);
     directory.close().unwrap();
     disk.kill();
-    (disk, kept, bases)
+    StoredLog { disk, kept, bases }
 }
 
 fn bytes_of(log: &segment_log::Log) -> Vec<Bytes> {
@@ -52,7 +60,7 @@ fn small_files(disk: &dyn Disk) -> Vec<String> {
 
 #[test]
 fn golden_bytes_of_a_checkpoint_and_a_snapshot() {
-    let (disk, _, bases) = stored();
+    let StoredLog { disk, bases, .. } = stored();
     let disk = disk.mount();
     let name = format!("{:020}.checkpoint", bases[0].get());
     let bytes = content(&*disk, &name);
@@ -66,7 +74,7 @@ fn golden_bytes_of_a_checkpoint_and_a_snapshot() {
 
 #[test]
 fn a_flipped_bit_in_any_small_file_is_reported_or_repaired_and_loses_nothing() {
-    let (disk, _, _) = stored();
+    let disk = stored().disk;
     let names = small_files(&*disk.mount());
     for kind in ["start", "terms", "snapshot", ".index", ".checkpoint"] {
         assert!(names.iter().any(|name| name.ends_with(kind)), "{kind}");
@@ -80,7 +88,7 @@ fn a_flipped_bit_in_any_small_file_is_reported_or_repaired_and_loses_nothing() {
 }
 
 fn flip(name: &str, byte: u64) {
-    let (disk, kept, bases) = stored();
+    let StoredLog { disk, kept, bases } = stored();
     let file: PathBuf = path().join(name);
     disk.flip_bit(&file, byte, (byte % 8) as u32).unwrap();
     // Either opening reports the damage, or nothing is missing.

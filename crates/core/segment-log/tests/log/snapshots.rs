@@ -14,8 +14,15 @@ use crate::harness::{
 
 const PURGED: u64 = 24;
 
-/// A log whose first entries are deleted, all its entries as they were, and its terms.
-fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
+struct PurgedLog {
+    disk: SimulatedDisk,
+    /// All entries, as they were before the purge.
+    whole: Vec<Batch>,
+    terms: Vec<(Term, LogIndex, Offset)>,
+}
+
+/// A log whose first entries are deleted.
+fn purged() -> PurgedLog {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());
     let log = directory.open_log(path(), small_segments()).unwrap();
@@ -29,7 +36,7 @@ fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
     drop(log);
     drop(directory);
     disk.crash();
-    (disk, whole, terms)
+    PurgedLog { disk, whole, terms }
 }
 
 fn suspects() -> Vec<PathBuf> {
@@ -79,7 +86,7 @@ fn check(disk: &SimulatedDisk, start: Option<u64>, whole: &[Batch]) {
 #[test]
 fn with_an_older_snapshot_the_log_starts_there_and_what_was_deleted_is_missing() {
     for start in [None, Some(4), Some(13), Some(PURGED - 1)] {
-        let (disk, whole, terms) = purged();
+        let PurgedLog { disk, whole, terms } = purged();
         begin(&disk, start, &whole, &terms).unwrap();
         disk.crash();
         check(&disk, start, &whole);
@@ -89,7 +96,7 @@ fn with_an_older_snapshot_the_log_starts_there_and_what_was_deleted_is_missing()
 #[test]
 fn a_power_cut_at_any_write_leaves_a_log_that_the_next_attempt_begins_there() {
     for start in [None, Some(13)] {
-        let (disk, whole, terms) = purged();
+        let PurgedLog { disk, whole, terms } = purged();
         let mut attempts = 0;
         for operations in 1.. {
             attempts += 1;
@@ -110,7 +117,7 @@ fn a_power_cut_at_any_write_leaves_a_log_that_the_next_attempt_begins_there() {
 #[test]
 fn another_snapshot_at_or_after_the_start_needs_no_copies() {
     for upto in [PURGED, PURGED + 5, 60] {
-        let (disk, whole, _) = purged();
+        let PurgedLog { disk, whole, .. } = purged();
         let directory = directory(disk.mount());
         let repair = directory.open_for_repair(path(), small_segments(), &suspects());
         let mut repair = repair.unwrap();
@@ -129,7 +136,7 @@ fn another_snapshot_at_or_after_the_start_needs_no_copies() {
 
 #[test]
 fn what_follows_an_entry_of_another_term_than_the_snapshot_goes_with_it() {
-    let (disk, _, _) = purged();
+    let disk = purged().disk;
     let directory = directory(disk.mount());
     let repair = directory.open_for_repair(path(), small_segments(), &suspects());
     let mut repair = repair.unwrap();
@@ -211,7 +218,7 @@ fn a_power_cut_while_the_log_restarts_after_a_snapshot_leaves_no_entry_of_an_ear
     let mut attempts = 0;
     for operations in 1.. {
         attempts += 1;
-        let (disk, _, _) = purged();
+        let disk = purged().disk;
         disk.write_fails_after(operations);
         let begun = try_directory(disk.mount()).and_then(|directory| {
             let repair = directory.open_for_repair(path(), small_segments(), &suspects());
