@@ -17,9 +17,15 @@ const RESUME_PERCENT: u64 = 90;
 /// Counts the memory of the messages in this broker's replicas.
 #[derive(Default)]
 pub(crate) struct MemoryWatch {
-    /// For each engine, its count of changes at the last scan, and the bytes that its messages took then.
-    counted: BTreeMap<(TopicId, PartitionIndex), (u64, u64)>,
+    counted: BTreeMap<(TopicId, PartitionIndex), CountedMemory>,
     is_full: bool,
+}
+
+/// The memory of one engine's messages at the last scan.
+struct CountedMemory {
+    /// The engine's count of changes. While it stays the same, `bytes` need not be counted again.
+    changes: u64,
+    bytes: u64,
 }
 
 impl MemoryWatch {
@@ -27,20 +33,18 @@ impl MemoryWatch {
     pub(crate) fn scan(&mut self, service: &QueueService) {
         let before = std::mem::take(&mut self.counted);
         for found in service.broker.open_partitions() {
-            let (group, key) = (
-                &found.partition.group,
-                (found.topic_id(), found.partition.partition),
-            );
+            let group = &found.partition.group;
+            let key = (found.topic_id(), found.partition.partition);
             if !group.has_attached() {
                 continue;
             }
             let changes = *group.attached_changes().borrow();
-            let known = before.get(&key).filter(|(then, _)| *then == changes);
+            let known = before.get(&key).filter(|it| it.changes == changes);
             let count = || group.read_attached(|it: &QueueMachine| it.0.message_memory());
-            let bytes = known.map(|(_, bytes)| *bytes).or_else(count);
-            self.counted.insert(key, (changes, bytes.unwrap_or(0)));
+            let bytes = known.map(|it| it.bytes).or_else(count).unwrap_or(0);
+            self.counted.insert(key, CountedMemory { changes, bytes });
         }
-        let bytes: u64 = self.counted.values().map(|(_, bytes)| bytes).sum();
+        let bytes: u64 = self.counted.values().map(|it| it.bytes).sum();
         let limit = service.broker.settings().queue_memory_max;
         let is_full = bytes
             >= if self.is_full {

@@ -58,7 +58,8 @@ pub enum QueueConnectionEvent {
 /// A direct reply's share of its connection's budget and of the broker's, until this is dropped.
 #[derive(Debug)]
 pub struct DirectReplyMemory {
-    _permits: (OwnedSemaphorePermit, OwnedSemaphorePermit),
+    _of_connection: OwnedSemaphorePermit,
+    _of_broker: OwnedSemaphorePermit,
 }
 
 pub(crate) struct ConnectionRegistry {
@@ -167,13 +168,16 @@ impl QueueService {
             budget.clone().try_acquire_many_owned(bytes).ok()
         };
         let own = take(&target.reply_bytes, bytes.min(CONNECTION_REPLY_BYTES));
-        let Some(permits) = own.zip(take(&registry.reply_bytes, bytes)) else {
+        let Some((own, shared)) = own.zip(take(&registry.reply_bytes, bytes)) else {
             return false;
         };
         let reply = QueueConnectionEvent::Reply {
             channel,
             message,
-            memory: DirectReplyMemory { _permits: permits },
+            memory: DirectReplyMemory {
+                _of_connection: own,
+                _of_broker: shared,
+            },
         };
         target.mailbox.send(reply).is_ok()
     }

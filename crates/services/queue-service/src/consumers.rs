@@ -92,7 +92,8 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         most: usize,
     ) -> (Vec<(ConsumerDetails, Option<ConsumerLoad>)>, usize) {
-        let (mut found, mut by_partition) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut found = Vec::new();
+        let mut by_partition = BTreeMap::<_, Vec<_>>::new();
         let (listed, total): (Vec<_>, _) = {
             let all = self.consumers.all.lock();
             let own = all.range((queue.number, 0)..=(queue.number, u64::MAX));
@@ -106,8 +107,8 @@ impl QueueService {
             let mut load = ConsumerLoad::default();
             match held {
                 HeldMessages::Referenced(shared) => {
-                    (load.held, load.is_active) =
-                        (shared.strong_count().saturating_sub(1) as u32, true)
+                    load.held = shared.strong_count().saturating_sub(1) as u32;
+                    load.is_active = true;
                 }
                 HeldMessages::Leased(_) if asked >= ATTACHMENTS_MAX => {
                     found.push((details, None));
@@ -136,7 +137,7 @@ impl QueueService {
         for (answer, consumers) in join_all(calls).await.into_iter().zip(by_partition.values()) {
             let mut loads = answer.into_iter().flatten().flatten();
             for (index, _) in consumers {
-                let sum = &mut found[*index].1;
+                let (_, sum) = &mut found[*index];
                 *sum = sum
                     .zip(loads.next().flatten())
                     .map(|(sum, part)| ConsumerLoad {

@@ -125,7 +125,8 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
     ) -> Result<RedriveOutcome, QueueError> {
         self.queue_link(log).flushed().await;
-        let (mut from, mut total) = (MessageId(0), RedriveOutcome::default());
+        let mut from = MessageId(0);
+        let mut total = RedriveOutcome::default();
         // No message has a higher id.
         let last = MessageId(self.offset_in(log, LogPoint::End).await?.get());
         while from < last && !total.is_full {

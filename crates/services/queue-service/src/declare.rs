@@ -195,7 +195,10 @@ impl QueueService {
             } => {
                 let id = match is_own {
                     true => self.provide_stream_topic(&topic, configs).await?,
-                    false => self.admit_reader(&topic).await?.0,
+                    false => {
+                        let (id, _) = self.admit_reader(&topic).await?;
+                        id
+                    }
                 };
                 QueueStorage::Stream { topic, id, is_own }
             }

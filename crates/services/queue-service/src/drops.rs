@@ -44,7 +44,8 @@ impl LineBudget {
             .since
             .is_none_or(|since| now >= since + DROP_LOG_INTERVAL)
         {
-            (self.since, self.written) = (Some(now), 0);
+            self.since = Some(now);
+            self.written = 0;
         }
         if self.written == LINES_MAX {
             self.skipped += 1;
@@ -59,7 +60,8 @@ impl DropLog {
     /// Logs a drop, unless too many were logged recently. `messages` states how many were dropped, and why.
     pub(crate) fn write(&self, queue: &QueuePath, messages: &str) {
         if let Some(skipped) = self.lines.lock().admit(Instant::now()) {
-            let (vhost, queue) = (&*queue.vhost, &*queue.name);
+            let vhost = &*queue.vhost;
+            let queue = &*queue.name;
             let lines_skipped = (skipped > 0).then_some(skipped);
             tracing::warn!(
                 vhost,
@@ -144,7 +146,8 @@ mod tests {
 
     #[test]
     fn few_lines_are_written_and_the_next_one_counts_the_rest() {
-        let (mut lines, now) = (LineBudget::default(), Instant::now());
+        let mut lines = LineBudget::default();
+        let now = Instant::now();
         let written: Vec<_> = (0..1000).filter_map(|_| lines.admit(now)).collect();
         assert_eq!(written, [0; 20]);
         assert_eq!(lines.admit(now + DROP_LOG_INTERVAL), Some(980));

@@ -62,7 +62,8 @@ impl QueueService {
             let bytes_max = limit.unwrap_or(u64::MAX).min(CHUNK_BYTES_MAX);
             while stored < fitting.len() {
                 let end = stored + chunk_length(&fitting[stored..], bytes_max);
-                if let Some((offset, checksum)) = messages[end - 1].1.filter(|_| is_stream(queue)) {
+                let (_, position) = messages[end - 1];
+                if let Some((offset, checksum)) = position.filter(|_| is_stream(queue)) {
                     fitting[end - 1].headers.push(RecordHeader {
                         key: Bytes::from_static(IMPORT_HEADER),
                         value: Some(format!("{offset} {checksum} {source}").into()),
@@ -109,17 +110,20 @@ impl QueueService {
         // Only a list has length limits.
         let limits = (queue.settings.length_max, queue.settings.bytes_max);
         let (length_max, bytes_max) = queue.topic().map_or(limits, |_| (None, None));
-        let (mut length, mut bytes) = (0, 0);
+        let mut length = 0;
+        let mut bytes = 0;
         if length_max.or(bytes_max).is_some() {
             let counts = self.queue_status(queue).await?.total;
-            (length, bytes) = (counts.ready + counts.delayed, counts.bytes);
+            length = counts.ready + counts.delayed;
+            bytes = counts.bytes;
         }
         for (message, _) in messages {
             let size = message.body.len() as u64;
             if let Some(limit) = bytes_max.filter(|limit| size > *limit) {
                 return Err(QueueError::TooLarge { bytes: size, limit });
             }
-            (length, bytes) = (length + 1, bytes + size);
+            length += 1;
+            bytes += size;
             if length_max.is_some_and(|max| length > max)
                 || bytes_max.is_some_and(|max| bytes > max)
             {
@@ -149,7 +153,8 @@ impl QueueService {
         // The last record usually has the position, so the first step reads only that one.
         let (end, records) = before.map_or((end, 1), |before| (before.min(end), SEARCH_RECORDS));
         let first = Offset::new(end.get().saturating_sub(records)).max(start);
-        let (mut from, mut found) = (first, None);
+        let mut from = first;
+        let mut found = None;
         while from < end {
             let records = self
                 .fetch_from(&log, from, SEARCH_BYTES, Duration::ZERO)
@@ -162,7 +167,7 @@ impl QueueService {
             from = records.last().map_or(end, |last| last.offset.next());
         }
         Ok(match found {
-            Some((offset, checksum)) => ImportPosition::Found(offset, checksum),
+            Some(found) => found,
             None if first > start => ImportPosition::Before(first),
             None => ImportPosition::Missing,
         })
@@ -189,9 +194,11 @@ fn chunk_length(messages: &[Publication], bytes_max: u64) -> usize {
     messages.iter().take_while(fits).count().max(1)
 }
 
-fn position_in(record: &Record, source: &str) -> Option<(u64, u32)> {
+/// The position that a record stores for an import from `source`, as [`ImportPosition::Found`].
+fn position_in(record: &Record, source: &str) -> Option<ImportPosition> {
     let header = record.headers.iter().find(|it| it.key == IMPORT_HEADER)?;
     let mut parts = str::from_utf8(header.value.as_ref()?).ok()?.splitn(3, ' ');
-    let position = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
-    (parts.next()? == source).then_some(position)
+    let offset = parts.next()?.parse().ok()?;
+    let checksum = parts.next()?.parse().ok()?;
+    (parts.next()? == source).then_some(ImportPosition::Found(offset, checksum))
 }

@@ -38,10 +38,32 @@ const TRIM_RECORDS: u64 = 2_000;
 const TRIM_BYTES: usize = 2 << 20;
 const TRIM_INTERVAL: Duration = Duration::from_secs(4);
 
+/// The state of a list that has refused a record. The record is resent only once this state has changed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FullListState {
+    /// Grows every [`RESEND_SECONDS`], so that the state changes at least that often.
+    resend_period: u64,
+    /// The revision of the list's settings, which hold its limits.
+    revision: u64,
+    ready: u64,
+    delayed: u64,
+    held: u64,
+    bytes: u64,
+    consumers: u32,
+}
+
+/// The last deletion of an intake's moved records.
+struct IntakeTrim {
+    at: Instant,
+    /// The bytes that were read from the intake since then.
+    bytes_since: usize,
+}
+
 /// Serves every intake until shutdown.
 pub(crate) async fn run_intakes(service: Arc<QueueService>) {
     let mut applied = service.broker.watch_metadata();
-    let (mut known, mut running) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut known = BTreeSet::new();
+    let mut running = FuturesUnordered::new();
     loop {
         applied.mark_unchanged();
         service.broker.state(|state| {
@@ -72,10 +94,8 @@ pub(crate) async fn run_intakes(service: Arc<QueueService>) {
 /// Relays one intake's records whenever this broker leads it. Returns once the intake is deleted, which its leader does
 /// after the list is deleted.
 async fn serve(service: &Arc<QueueService>, number: QueueNumber) {
-    let (broker, log) = (
-        &service.broker,
-        LogAddress::from(ServiceTopic::Intake(number.0)),
-    );
+    let broker = &service.broker;
+    let log = LogAddress::from(ServiceTopic::Intake(number.0));
     let mut warned: Option<Instant> = None;
     while broker.state(|state| state.topic(log.id).is_some()) {
         let served = if !broker.leads_log(&log) {
@@ -106,9 +126,16 @@ async fn relay(
     log: &LogAddress,
 ) -> Result<(), QueueError> {
     let broker = &service.broker;
-    let (mut mark, mut from, mut count_max) = (None, Offset::ZERO, 1);
+    let mut mark = None;
+    let mut from = Offset::ZERO;
+    let mut count_max = 1;
     let began = Instant::now();
-    let (mut is_full, mut refused_with, mut trimming) = (false, None, (began, 0));
+    let mut is_full = false;
+    let mut refused_with = None;
+    let mut last_trim = IntakeTrim {
+        at: began,
+        bytes_since: 0,
+    };
     while let Some(queue) = service.topology(|known| known.queue_by_number(number).cloned())
         && let QueueStorage::List { log: partition } = queue.storage
         && broker.leads_log(log)
@@ -120,7 +147,7 @@ async fn relay(
             mark = Some(from);
             continue;
         };
-        trim(service, log, from, &mut trimming).await;
+        trim(service, log, from, &mut last_trim).await;
         if is_full {
             // Even a refused record is written to the queue log, so resend it only once the list has changed.
             sleep(LEADER_CHECK_INTERVAL).await;
@@ -129,16 +156,14 @@ async fn relay(
                 .await
                 .pop()
                 .flatten();
-            let state = counts.map(|it| {
-                (
-                    began.elapsed().as_secs() / RESEND_SECONDS,
-                    queue.revision,
-                    it.ready,
-                    it.delayed,
-                    it.held,
-                    it.bytes,
-                    it.consumers,
-                )
+            let state = counts.map(|it| FullListState {
+                resend_period: began.elapsed().as_secs() / RESEND_SECONDS,
+                revision: queue.revision,
+                ready: it.ready,
+                delayed: it.delayed,
+                held: it.held,
+                bytes: it.bytes,
+                consumers: it.consumers,
             });
             if std::mem::replace(&mut refused_with, state) == state {
                 continue;
@@ -169,14 +194,15 @@ async fn relay(
                 continue;
             }
             refused_with = None;
-            trimming.1 += excerpt.batches.iter().map(|it| it.len()).sum::<usize>();
+            last_trim.bytes_since += excerpt.batches.iter().map(|it| it.len()).sum::<usize>();
             // Even refused records are written to the queue log, so a list near its limit gets few at a time.
             count_max = if reached > *last {
                 ROUND_RECORDS_MAX.min(4 * count_max)
             } else {
                 1
             };
-            (mark, from) = (Some(reached), reached);
+            mark = Some(reached);
+            from = reached;
         } else if excerpt.next > from {
             from = excerpt.next;
         } else {
@@ -191,8 +217,11 @@ async fn relay(
 
 /// An operation without records that moves the list's mark to `to` if it is `mark`. The reply is the resulting mark.
 fn moving_mark(mark: Offset, to: Offset) -> QueueOperation {
-    let (first, run) = (to, EnqueueRun::default());
-    QueueOperation::EnqueueOnce { mark, first, run }
+    QueueOperation::EnqueueOnce {
+        mark,
+        first: to,
+        run: EnqueueRun::default(),
+    }
 }
 
 async fn mark_after(pending: PendingReply) -> Result<Offset, QueueError> {
@@ -246,15 +275,17 @@ fn publication(queue: &Arc<QueueDefinition>, record: Record) -> Publication {
     }
 }
 
-/// Deletes the intake's records below `to`, if that is due. `since` holds the time of the last trim, and the bytes that
-/// were read after it.
-async fn trim(service: &QueueService, log: &LogAddress, to: Offset, since: &mut (Instant, usize)) {
+/// Deletes the intake's records below `to`, if that is due.
+async fn trim(service: &QueueService, log: &LogAddress, to: Offset, last: &mut IntakeTrim) {
     let Ok(found) = service.broker.find_partition(&log.topic, log.partition) else {
         return;
     };
-    let is_due = since.0.elapsed() >= TRIM_INTERVAL || since.1 >= TRIM_BYTES;
+    let is_due = last.at.elapsed() >= TRIM_INTERVAL || last.bytes_since >= TRIM_BYTES;
     if to.since(found.partition.group.ends().log_start) >= if is_due { 1 } else { TRIM_RECORDS } {
-        *since = (Instant::now(), 0);
+        *last = IntakeTrim {
+            at: Instant::now(),
+            bytes_since: 0,
+        };
         if let Err(error) = service.broker.move_log_start(&found.partition, to).await {
             tracing::debug!(topic = %log.topic, ?error, "an intake is not trimmed, retrying later");
         }
@@ -280,10 +311,8 @@ pub(crate) async fn has_records(
     service: &Arc<QueueService>,
     queue: &Arc<QueueDefinition>,
 ) -> Result<bool, QueueError> {
-    let (broker, log) = (
-        &service.broker,
-        LogAddress::from(ServiceTopic::Intake(queue.number.0)),
-    );
+    let broker = &service.broker;
+    let log = LogAddress::from(ServiceTopic::Intake(queue.number.0));
     if broker.state(|state| state.topic(log.id).is_none()) {
         return Ok(false);
     }
@@ -293,7 +322,8 @@ pub(crate) async fn has_records(
             .await
             .map_err(QueueError::unavailable)
     };
-    let (start, end) = (find(LogBound::Start).await?, find(LogBound::End).await?);
+    let start = find(LogBound::Start).await?;
+    let end = find(LogBound::End).await?;
     let ask = moving_mark(Offset::ZERO, Offset::ZERO);
     let mark = Offset::new(service.operate_everywhere(queue, ask).await?);
     Ok(find(LogBound::RecordFrom(mark.max(start))).await? < end)

@@ -51,7 +51,7 @@ use tokio::time::{sleep, timeout};
 use topology::{QueueDefinition, QueueStorage};
 
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
-pub(crate) use link::QueueLink;
+pub(crate) use link::{QueueLink, TakenRuns};
 pub use losses::SessionLosses;
 pub(crate) use pending::PendingReply;
 pub(crate) use protocol::{LogPoint, PeekQuery};

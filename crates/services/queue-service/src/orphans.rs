@@ -33,7 +33,8 @@ async fn sweep(service: &Arc<QueueService>) {
     while service.refresh_topology().await.is_err() {}
     service.topology(|known| {
         for policy in known.untyped_policies() {
-            let (vhost, policy) = (&*policy.vhost, &*policy.name);
+            let vhost = &*policy.vhost;
+            let policy = &*policy.name;
             tracing::warn!(
                 vhost,
                 policy,
@@ -124,7 +125,7 @@ fn without_topic(service: &QueueService) -> Vec<QueueNumber> {
     let on_topics: Vec<_> = service.topology(|known| {
         let queues = known.topic_queues();
         queues
-            .filter_map(|queue| Some((queue.number, queue.topic()?.1)))
+            .filter_map(|queue| queue.topic().map(|(_, id)| (queue.number, id)))
             .collect()
     });
     service.broker.state(|state| {

@@ -55,7 +55,8 @@ impl QueueService {
             count,
             bytes_max: bytes_max.max(1),
         };
-        let (mut found, mut logs) = (Vec::new(), self.logs_of(queue)?);
+        let mut found = Vec::new();
+        let mut logs = self.logs_of(queue)?;
         logs.retain(|log| log.partition >= first);
         for log in logs {
             for reads in 0.. {

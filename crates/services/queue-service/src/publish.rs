@@ -209,7 +209,8 @@ impl QueueService {
 }
 
 pub(crate) fn check(publication: &Publication) -> Result<(), QueueError> {
-    let (key, value) = (&publication.key, &publication.value);
+    let key = &publication.key;
+    let value = &publication.value;
     let body = value.as_ref().map_or(0, |body| body.len() as u64);
     let whole = payload_bytes(key, value, &publication.headers) as u64;
     if body > MESSAGE_BYTES_MAX || whole > MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX {

@@ -39,6 +39,14 @@ struct PullState {
     turn: Mutex<()>,
 }
 
+/// The state of the takes from one partition.
+struct PartitionPull {
+    shared: Arc<PullState>,
+    log: QueueLogId,
+    /// `None` until the first take from a partition that was added later.
+    consumer: Option<LinkConsumer>,
+}
+
 #[derive(Clone, Copy)]
 struct Holding {
     /// Held messages, and those that a pending take may bring.
@@ -114,10 +122,14 @@ impl WindowPuller {
     }
 
     fn add(&mut self, log: QueueLogId, consumer: Option<LinkConsumer>) {
-        let state = (self.shared.clone(), log, consumer);
-        let takes = stream::unfold(state, |(shared, log, mut consumer)| async move {
-            let taken = shared.pull(&log, &mut consumer).await;
-            Some((taken, (shared, log, consumer)))
+        let state = PartitionPull {
+            shared: self.shared.clone(),
+            log,
+            consumer,
+        };
+        let takes = stream::unfold(state, |mut state| async move {
+            let taken = state.shared.pull(&state.log, &mut state.consumer).await;
+            Some((taken, state))
         });
         self.partitions.push(takes.boxed());
     }
@@ -173,16 +185,18 @@ impl PullState {
         log: &QueueLogId,
         consumer: (QueueSessionId, ConsumerNumber),
     ) -> Result<Option<UnreadRuns>, QueueError> {
-        let (service, queue) = (&self.service, &self.queue);
+        let service = &self.service;
+        let queue = &self.queue;
         let waiting = service.wait_takeable(log, queue.number, Some(consumer), POLL_WAIT);
         let ready = u32::try_from(waiting.await?).unwrap_or(u32::MAX);
         if ready == 0 {
             return Ok(None);
         }
         let count = self.reserve(ready).await;
-        let taker = MessageTaker::Consumer(consumer.1);
+        let (_, number) = consumer;
+        let taker = MessageTaker::Consumer(number);
         let taken = service.queue_link(log).take(queue, count, taker).await;
-        let taken = taken.map(|(runs, _)| UnreadRuns::new(service, queue, log, runs));
+        let taken = taken.map(|taken| UnreadRuns::new(service, queue, log, taken.runs));
         let received = taken.as_ref().map_or(0, UnreadRuns::len);
         self.free(count.saturating_sub(u32::try_from(received).unwrap_or(count)));
         taken.map(Some)

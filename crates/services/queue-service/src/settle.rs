@@ -150,7 +150,8 @@ impl QueueService {
             lingers: true,
             ..SettleTicket::new(queue)
         };
-        let (messages, claim) = (MessageRun::one(lease.message), lease.claim);
+        let messages = MessageRun::one(lease.message);
+        let claim = lease.claim;
         let accept = QueueOperation::Settle(vec![LeaseRun { messages, claim }], Settlement::Accept);
         settling.submit(self, lease.partition, accept);
         settling
@@ -202,7 +203,8 @@ pub(crate) fn runs_by_partition(
     let mut partitions = BTreeMap::<_, Vec<LeaseRun>>::new();
     for lease in leases {
         let runs = partitions.entry(lease.partition).or_default();
-        let (messages, claim) = (MessageRun::one(lease.message), lease.claim);
+        let messages = MessageRun::one(lease.message);
+        let claim = lease.claim;
         push_run(runs, LeaseRun { messages, claim });
     }
     partitions

@@ -112,7 +112,8 @@ impl QueueService {
         let path = QueuePath::of_share_group(group.as_str(), topic.as_str());
         let queue = self.topology(|known| known.queue(&path.vhost, &path.name).ok().cloned())?;
         let is_of_group = queue.declared.share_group.as_deref() == Some(group.as_str());
-        (is_of_group && queue.topic()?.1 == id).then_some(queue)
+        let (_, topic_id) = queue.topic()?;
+        (is_of_group && topic_id == id).then_some(queue)
     }
 
     /// Finds or declares the queue of a group for a topic, replacing that of an earlier topic of this name.
@@ -129,7 +130,8 @@ impl QueueService {
         }
         let configs = self.topology(|topology| topology.share_group_configs(group.as_str()));
         let declaration = declaration(group, topic, share_group_start(&configs));
-        Ok(self.declare_queue(declaration).await?.0)
+        let (queue, _) = self.declare_queue(declaration).await?;
+        Ok(queue)
     }
 
     /// Deletes the queues of a group that no longer exists; returns whether it had any.

@@ -195,7 +195,8 @@ impl StreamCursor {
 
     /// Adds a fetch for one partition's share of `bytes_max`. The fetch starts when the next read polls it.
     fn start_fetch(&mut self, log: QueueLogId, from: Offset, bytes_max: usize) {
-        let (service, parts) = (self.service.clone(), self.partitions.max(1));
+        let service = self.service.clone();
+        let parts = self.partitions.max(1);
         self.fetches.push(Box::pin(async move {
             let mut bytes_max = bytes_max.div_ceil(parts);
             // The reply may wait while another partition is read, so it counts as read-ahead.

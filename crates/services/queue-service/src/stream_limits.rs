@@ -17,7 +17,9 @@ const TOPICS_AT_ONCE: usize = 16;
 pub(crate) async fn raise_defaults(service: &QueueService) -> Result<usize, ChangeError> {
     let own: Vec<_> = service.topology(|known| {
         let streams = known.topic_queues().filter(|it| it.own_topic().is_some());
-        streams.filter_map(|it| Some(it.topic()?.1)).collect()
+        streams
+            .filter_map(|it| it.topic().map(|(_, id)| id))
+            .collect()
     });
     let broker = &service.broker;
     let limited: Vec<_> = broker.state(|state| {

@@ -33,11 +33,17 @@ pub struct QueueSubscription {
     terms: ConsumerTerms,
     /// Whether the limit in force is 1, because a message has its last attempt.
     is_isolating: bool,
-    /// The partition of the isolated message, and a countdown. The limit stays 1 until a take comes from that
-    /// partition, or until this many takes have come from the window's other partitions.
-    awaited: Option<(PartitionIndex, usize)>,
+    awaited: Option<AwaitedPartition>,
     /// Why the consumer has ended.
     ended: Option<QueueError>,
+}
+
+/// The partition of a window in which a message awaits its last attempt. The consumer's limit stays 1 until a take
+/// comes from that partition, or until `takes_left` takes have come from the others.
+#[derive(Clone, Copy)]
+struct AwaitedPartition {
+    partition: PartitionIndex,
+    takes_left: usize,
 }
 
 enum MessageFeed {
@@ -122,7 +128,10 @@ impl QueueSubscription {
             self.unread.release();
             if let MessageFeed::Window(puller) = &self.source {
                 // Each other partition may have one take in flight, and be ahead in line for another.
-                self.awaited = Some((self.unread.partition(), 2 * puller.partition_count()));
+                self.awaited = Some(AwaitedPartition {
+                    partition: self.unread.partition(),
+                    takes_left: 2 * puller.partition_count(),
+                });
             }
         }
         !is_crowded
@@ -160,9 +169,11 @@ impl QueueSubscription {
                     self.unread = puller.next().await?;
                     let awaited = self
                         .awaited
-                        .filter(|(it, _)| *it != self.unread.partition());
-                    self.awaited =
-                        awaited.and_then(|(it, takes)| Some((it, takes.checked_sub(1)?)));
+                        .filter(|it| it.partition != self.unread.partition());
+                    self.awaited = awaited.and_then(|it| {
+                        let takes_left = it.takes_left.checked_sub(1)?;
+                        Some(AwaitedPartition { takes_left, ..it })
+                    });
                 }
                 return Ok(());
             }
@@ -209,7 +220,8 @@ impl QueueSubscription {
     /// Detaches the consumer. If it was the last consumer of an auto-delete list, deletes the list.
     #[boxed]
     pub async fn cancel(self) -> Result<(), QueueError> {
-        let (service, queue) = (self.service, self.queue);
+        let service = self.service;
+        let queue = self.queue;
         let is_unused = match self.source {
             MessageFeed::List(consumer) => match consumer.detach().await {
                 Err(QueueError::Deleted { .. }) => false,

@@ -12,7 +12,7 @@ use queues::{HandedRun, LeaseTerm, MessageTaker, OwnerTag};
 use tokio::time::Instant;
 use topology::QueueDefinition;
 
-use crate::logs::QueueLogId;
+use crate::logs::{QueueLogId, TakenRuns};
 use crate::operate::check_not_stream;
 use crate::unread::UnreadRuns;
 use crate::{QueueDelivery, QueueError, QueueService};
@@ -53,7 +53,7 @@ impl QueueService {
         while let Some(log) = self.log_with_messages(queue, deadline).await? {
             let taker = MessageTaker::Request(wanted.lease, None);
             let link = self.queue_link(&log);
-            let (runs, ready) = link.take(queue, wanted.count, taker).await?;
+            let TakenRuns { runs, ready } = link.take(queue, wanted.count, taker).await?;
             let mut unread = UnreadRuns::new(self, queue, &log, runs);
             while !unread.is_empty() {
                 let deliveries = unread.read(wanted.count, wanted.bytes_max).await?;
@@ -115,7 +115,7 @@ impl QueueService {
     ) -> Result<Vec<HandedRun>, QueueError> {
         let link = self.queue_link(&self.log_of(queue, partition)?);
         let taker = MessageTaker::Request(LeaseTerm::Timed(queue.lease), Some(owner));
-        Ok(link.take(queue, count, taker).await?.0)
+        Ok(link.take(queue, count, taker).await?.runs)
     }
 
     /// Waits until a partition has messages to take, and returns their number: 0 after `wait`.

@@ -8,7 +8,7 @@ use model::SpacePriority;
 use queues::{DeadLetterPolicy, QueueOperation, QueueOverflow, Settlement};
 use topology::{Publication, QueueDefinition};
 
-use crate::logs::QueueLogId;
+use crate::logs::{QueueLink, QueueLogId};
 use crate::publish::{Queues, check};
 use crate::settle::runs_by_partition;
 use crate::{MessageLease, PublishTicket, QueueError, QueueService};
@@ -16,6 +16,16 @@ use crate::{MessageLease, PublishTicket, QueueError, QueueService};
 type TransactionSettles = Vec<(Arc<QueueDefinition>, Vec<MessageLease>, Settlement)>;
 
 type TransactionOperations = Vec<(Arc<QueueDefinition>, QueueOperation)>;
+
+/// A transaction's round in one of the logs that hold its leases.
+struct SettlingLog<'a> {
+    link: Arc<QueueLink>,
+    /// The messages that share the round with the settlements.
+    own: Vec<(Queues, &'a Publication)>,
+    operations: TransactionOperations,
+    /// The link's count of ended sessions before the leases were checked.
+    ended_sessions: u64,
+}
 
 impl QueueService {
     /// Writes messages and settlements: atomically within one queue log; otherwise the messages first.
@@ -52,7 +62,12 @@ impl QueueService {
             let link = self.queue_link(&log);
             // Read before the leases are checked, so that the end of their session cannot pass unnoticed.
             let ended_sessions = link.ended_sessions();
-            settling.push((link, own.unwrap_or_default(), operations, ended_sessions));
+            settling.push(SettlingLog {
+                link,
+                own: own.unwrap_or_default(),
+                operations,
+                ended_sessions,
+            });
         }
         if !publications.is_empty() {
             self.check_held(&settles).await?;
@@ -71,7 +86,13 @@ impl QueueService {
         published.wait().await?;
         let mut settlements = PublishTicket::default();
         let mut joined = Vec::new();
-        for (link, own, operations, ended_sessions) in settling {
+        for SettlingLog {
+            link,
+            own,
+            operations,
+            ended_sessions,
+        } in settling
+        {
             let writes = link.transact(&own, operations, Some(ended_sessions));
             let mut writes = writes.await?.into_iter();
             joined.extend(own.into_iter().zip(writes.by_ref()));

@@ -111,7 +111,9 @@ impl UnreadRuns {
         bytes_max: usize,
     ) -> Result<Vec<QueueDelivery>, QueueError> {
         let reading = self.reading.get_or_insert_with(|| {
-            let (service, log, queue) = (self.service.clone(), self.log.clone(), self.queue.number);
+            let service = self.service.clone();
+            let log = self.log.clone();
+            let queue = self.queue.number;
             let runs = first_messages(&self.runs, count.max(1));
             async move { service.read_leased(&log, queue, &runs, bytes_max).await }.boxed()
         });

@@ -141,7 +141,8 @@ impl QueueService {
         let Some(first) = publications.first() else {
             return Ok(Vec::new());
         };
-        let (mut appender, shared) = (appender_of(self, log)?, &self.queue_logs.appenders.memory);
+        let mut appender = appender_of(self, log)?;
+        let shared = &self.queue_logs.appenders.memory;
         let memory = RecordMemory::reserve(&appender.memory, shared, bytes).await;
         let mut draft = AppendDraft::new(self, log, first, SpacePriority::Producing);
         // Closes the batch to other publishers, whose records must not fail if these are refused.

@@ -41,7 +41,15 @@ pub(super) struct SeekableBatch {
     /// The bytes of memory that the batch keeps alive.
     pub(super) bytes: usize,
     /// In ascending order. Empty if the batch cannot be decompressed.
-    seek_points: Mutex<Vec<(Offset, Records)>>,
+    seek_points: Mutex<Vec<SeekPoint>>,
+}
+
+/// An offset of a batch from which records can be decoded.
+#[derive(Debug)]
+struct SeekPoint {
+    offset: Offset,
+    /// An iterator that continues at `offset`.
+    records: Records,
 }
 
 /// A position in a batch.
@@ -91,16 +99,21 @@ impl BatchCache {
 impl SeekableBatch {
     /// Decompresses the batch, if it is compressed.
     pub(super) fn new(batch: &Batch) -> Self {
-        let (base, end) = (batch.header().base_offset(), batch.header().end_offset());
+        let base = batch.header().base_offset();
+        let end = batch.header().end_offset();
         let records = Records::of(batch, DECOMPRESSED_BYTES_MAX).ok();
         let block_bytes = records.as_ref().map_or(0, Records::bytes_left);
         // The header may overstate the number of records. No record is shorter than seven bytes, which bounds it.
         let seek_points = end.since(base).min(block_bytes as u64 / 7) / SEEK_POINT_DISTANCE;
+        let first = records.map(|records| SeekPoint {
+            offset: base,
+            records,
+        });
         Self {
             base,
             end,
-            bytes: block_bytes + seek_points as usize * size_of::<(Offset, Records)>(),
-            seek_points: Mutex::new(records.map(|it| (base, it)).into_iter().collect()),
+            bytes: block_bytes + seek_points as usize * size_of::<SeekPoint>(),
+            seek_points: Mutex::new(first.into_iter().collect()),
         }
     }
 }
@@ -135,7 +148,8 @@ impl BatchCursor {
         }
         loop {
             let Some(Ok(record)) = self.records.as_mut().and_then(Iterator::next) else {
-                (self.records, self.broken_from) = (None, self.next);
+                self.records = None;
+                self.broken_from = self.next;
                 return Err(MissingRecord::Unreadable);
             };
             self.next = record.offset.next();
@@ -155,19 +169,25 @@ impl BatchCursor {
 
     fn seek(&mut self, offset: Offset) {
         let seek_points = self.batch.seek_points.lock();
-        let before = seek_points.partition_point(|(at, _)| *at <= offset);
-        if let Some((at, records)) = seek_points[..before].last() {
-            (self.next, self.records) = (*at, Some(records.clone()));
+        let before = seek_points.partition_point(|point| point.offset <= offset);
+        if let Some(point) = seek_points[..before].last() {
+            self.next = point.offset;
+            self.records = Some(point.records.clone());
         }
     }
 
     fn add_seek_point(&mut self) {
         let mut seek_points = self.batch.seek_points.lock();
-        self.last_seek_point = seek_points.last().map_or(self.batch.base, |(at, _)| *at);
+        self.last_seek_point = seek_points
+            .last()
+            .map_or(self.batch.base, |point| point.offset);
         if let Some(records) = &self.records
             && self.next.since(self.last_seek_point) >= SEEK_POINT_DISTANCE
         {
-            seek_points.push((self.next, records.clone()));
+            seek_points.push(SeekPoint {
+                offset: self.next,
+                records: records.clone(),
+            });
             self.last_seek_point = self.next;
         }
     }

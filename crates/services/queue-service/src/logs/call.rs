@@ -64,7 +64,8 @@ pub(super) async fn send(
         Ok(answer) => answer,
         Err(fault) => return ready(Err(fault)).boxed(),
     };
-    let (service, log) = (service.clone(), log.clone());
+    let service = service.clone();
+    let log = log.clone();
     Box::pin(async move {
         tokio::select! {
             biased;
@@ -85,10 +86,8 @@ async fn call(
         true => LeaderFault::Unavailable(error.to_string()),
         false => LeaderFault::Unknown(error.to_string()),
     };
-    let (wait, is_poll) = (
-        request.wait(),
-        matches!(request, LeaderRequest::Poll { .. }),
-    );
+    let wait = request.wait();
+    let is_poll = matches!(request, LeaderRequest::Poll { .. });
     let message = ServiceMessage {
         head: encode_call(&QueueCall::Log(log.clone(), request), write.priority),
         bodies: encode_batch(write.batch),
@@ -120,7 +119,8 @@ fn leader_of(service: &QueueService, log: &QueueLogId) -> Result<ReplicaId, Lead
     if service.broker.state(|state| state.was_deleted(log.id)) {
         return Err(LeaderFault::TopicDeleted);
     }
-    let (topic, partition) = (&log.topic, log.partition);
+    let topic = &log.topic;
+    let partition = log.partition;
     let group = GroupId::Log {
         topic: log.id,
         partition,

@@ -110,7 +110,7 @@ impl LinkConsumer {
                 if let Some(inbox) = ledger.consumers.get_mut(&attachment.number) {
                     inbox.timed_limit = inbox.timed_limit.map(|before| before.max(limit));
                 }
-                ledger.submit((queue.number, None), operation);
+                ledger.submit(queue.number, None, operation);
             });
         }
     }

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::call::{RetryPause, answer_wait_max, ask, send};
-use super::ledger::{IDLE_MAX, LinkLedger};
+use super::ledger::{IDLE_MAX, LinkLedger, PollPosition};
 use super::protocol::{LeaderFault, LeaderReply, LeaderRequest, LeaderWrite};
 use super::service::skip_deleted;
 use super::{QueueLink, missed, shutting_down};
@@ -85,7 +85,8 @@ async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
         if answered.is_none() {
             if let Some(mut attempt) = link.update(|ledger| ledger.next_attempt(new_session)) {
                 skip_deleted(service, &mut attempt.action);
-                let (tag, request) = (attempt.tag, LeaderRequest::Command(attempt.action));
+                let tag = attempt.tag;
+                let request = LeaderRequest::Command(attempt.action);
                 let write = LeaderWrite {
                     batch: attempt.batch,
                     priority: tag.priority,
@@ -127,11 +128,12 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
     let mut pause = RetryPause::default();
     let mut wait = POLL_WAIT;
     loop {
-        let Some((session, after)) = link.update(|ledger| ledger.poll_position()) else {
+        let Some(position) = link.update(|ledger| ledger.poll_position()) else {
             // `send_rounds` runs in the same task, so it cannot notify between the check above and this wait.
             opened.notified().await;
             continue;
         };
+        let PollPosition { session, after } = position;
         let request = LeaderRequest::Poll {
             session,
             after,
@@ -150,7 +152,7 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
                 pause = RetryPause::default();
                 let undecided = link.update(|ledger| {
                     ledger.heard(session, sent);
-                    ledger.receive((session, after), events);
+                    ledger.receive(position, events);
                     std::mem::take(&mut ledger.missed)
                 });
                 if !undecided.is_empty() {

@@ -25,7 +25,7 @@ use super::link::refusal;
 use super::maintain::STEP_INTERVAL;
 use super::{DeadLetter, QueueLogId, changed};
 use crate::QueueError;
-use copy::{PendingCopy, queuing, send};
+use copy::{CopyAttempt, PendingCopy, queuing, send};
 
 /// The limits of one step, which reads and forwards some dead letters of one queue.
 const STEP_LETTERS_MAX: u32 = 1024;
@@ -100,7 +100,8 @@ async fn forward_all(
         obstacle: None,
         has_forwarded: false,
     };
-    let (mut pause, mut search_at) = (Duration::ZERO, Instant::now());
+    let mut pause = Duration::ZERO;
+    let mut search_at = Instant::now();
     loop {
         let began = Instant::now();
         let is_search = began >= search_at;
@@ -137,11 +138,11 @@ struct DeadLetterForwarder<'a> {
     queue: QueueNumber,
     steps: &'a Semaphore,
     parked: &'a Arc<Semaphore>,
-    /// The letters that are not removed yet, each with a target queue that has stored it. A retry skips these pairs.
-    confirmed: BTreeSet<(MessageId, QueueNumber)>,
+    /// The stored copies of the letters that are not removed yet. A retry skips these copies.
+    confirmed: BTreeSet<LetterCopyId>,
     /// The copies that were not answered before their step ended. Their targets count as refusing until the answer
     /// comes.
-    unanswered: Vec<((MessageId, QueueNumber), PendingCopy)>,
+    unanswered: Vec<(LetterCopyId, PendingCopy)>,
     /// The target queues that have refused a letter since the last retry began.
     refusing: BTreeSet<QueueNumber>,
     /// The id after the last letter that was read.
@@ -150,6 +151,21 @@ struct DeadLetterForwarder<'a> {
     obstacle: Option<QueueError>,
     /// Whether a letter that had to wait for a retry has been removed, which resets the backoff.
     has_forwarded: bool,
+}
+
+/// Names the copy of a letter for one target queue. Ordered by letter first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LetterCopyId {
+    letter: MessageId,
+    target: QueueNumber,
+}
+
+/// A copy that a step has queued for writing, and whose outcome it has not noted yet.
+struct CopyInFlight {
+    /// The index of the letter in the step.
+    index: usize,
+    sent: LetterCopyId,
+    copy: PendingCopy,
 }
 
 /// What has become of a letter: it is forwarded, it is dropped for a reason, or it stays.
@@ -172,8 +188,9 @@ impl DeadLetterForwarder<'_> {
     /// again. With `is_search` it reads the rest too, to find letters that have died out of order or now have a route.
     async fn retry(&mut self, is_search: bool) -> Result<(), QueueError> {
         let refused_before = std::mem::take(&mut self.refusing);
-        let (mut suspect, mut from, seen_end) =
-            (refused_before.clone(), MessageId(0), self.seen_end);
+        let mut suspect = refused_before.clone();
+        let mut from = MessageId(0);
+        let seen_end = self.seen_end;
         self.obstacle = None;
         self.note_late_answers(&mut suspect);
         // If a step fails, the targets that refused before still have letters waiting, so they stay in `refusing`.
@@ -192,13 +209,14 @@ impl DeadLetterForwarder<'_> {
 
     /// Collects the outcomes of the `unanswered` copies. The retry sends a failed copy again.
     fn note_late_answers(&mut self, suspect: &mut BTreeSet<QueueNumber>) {
-        let (mut slow, mut failing) = (BTreeSet::new(), BTreeSet::new());
+        let mut slow = BTreeSet::new();
+        let mut failing = BTreeSet::new();
         self.unanswered.retain_mut(|(sent, copy)| {
             let outcome = copy.now_or_never();
             match outcome {
-                None => self.refusing.insert(sent.1),
-                Some(Ok(())) => self.confirmed.insert(*sent) | slow.insert(sent.1),
-                Some(Err(_)) => failing.insert(sent.1),
+                None => self.refusing.insert(sent.target),
+                Some(Ok(())) => self.confirmed.insert(*sent) | slow.insert(sent.target),
+                Some(Err(_)) => failing.insert(sent.target),
             };
             outcome.is_none()
         });
@@ -208,7 +226,8 @@ impl DeadLetterForwarder<'_> {
 
     /// Waits for `pause`, and meanwhile forwards new dead letters.
     async fn forward_new_for(&mut self, pause: Duration) {
-        let (until, mut is_failing) = (Instant::now() + pause, false);
+        let until = Instant::now() + pause;
+        let mut is_failing = false;
         let mut changes = self.led.served.partition.group.attached_changes();
         while Instant::now() < until && self.has_letters_from(MessageId(0)) {
             if !is_failing && self.has_letters_from(self.seen_end) {
@@ -227,7 +246,8 @@ impl DeadLetterForwarder<'_> {
         suspect: &mut BTreeSet<QueueNumber>,
     ) -> Result<Option<MessageId>, QueueError> {
         let _turn = self.steps.acquire().await;
-        let (service, log) = (&self.led.served.service, &self.led.served.id);
+        let service = &self.led.served.service;
+        let log = &self.led.served.id;
         let letters = service.dead_in(log, self.queue, from, STEP_LETTERS_MAX, STEP_BYTES_MAX);
         let letters = letters.await?;
         let Some(end) = letters.last().map(|last| MessageId(last.id.0 + 1)) else {
@@ -271,7 +291,8 @@ impl DeadLetterForwarder<'_> {
             }
             self.has_forwarded |= ids.first().is_some_and(|first| *first < self.seen_end);
             for id in ids {
-                let targets = (id, QueueNumber(0))..=(id, QueueNumber(u64::MAX));
+                let copy_for = |target| LetterCopyId { letter: id, target };
+                let targets = copy_for(QueueNumber(0))..=copy_for(QueueNumber(u64::MAX));
                 while let Some(&sent) = self.confirmed.range(targets.clone()).next() {
                     self.confirmed.remove(&sent);
                 }
@@ -291,11 +312,13 @@ impl DeadLetterForwarder<'_> {
     ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
         let keeps_unroutable = service.keeps_unroutable_letters(queue);
-        let (mut copies, mut sent_to) = (Vec::new(), BTreeSet::new());
+        let mut copies = Vec::<CopyInFlight>::new();
+        let mut sent_to = BTreeSet::new();
         let mut outcomes = vec![Ok(None); letters.len()];
         let until = Instant::now() + CONFIRM_WAIT_MAX;
         for (index, letter) in letters.iter().enumerate() {
-            let (record, now) = (&letter.record, service.broker.clock().now());
+            let record = &letter.record;
+            let now = service.broker.clock().now();
             let routed = service.topology(|it| it.route_dead(queue, record, letter.reason, now));
             outcomes[index] = match routed {
                 Err(_) if keeps_unroutable => Err(no_route()),
@@ -303,7 +326,10 @@ impl DeadLetterForwarder<'_> {
             };
             for mut publication in routed.unwrap_or_default() {
                 for target in std::mem::take(&mut publication.queues) {
-                    let sent = (letter.id, target.number);
+                    let sent = LetterCopyId {
+                        letter: letter.id,
+                        target: target.number,
+                    };
                     if self.confirmed.contains(&sent) {
                         continue;
                     }
@@ -313,14 +339,15 @@ impl DeadLetterForwarder<'_> {
                         if let Some(copy) =
                             queuing(service.clone(), publication.clone()).now_or_never()
                         {
-                            copies.push((index, sent, copy));
+                            copies.push(CopyInFlight { index, sent, copy });
                             continue;
                         }
                         // This copy must wait for memory. If an earlier copy for the same target failed meanwhile, this
                         // one would overtake it, so wait for the earlier outcomes first.
-                        let earlier: Vec<_> =
-                            copies.extract_if(.., |(_, to, _)| to.1 == sent.1).collect();
-                        for (index, sent, copy) in earlier {
+                        let earlier: Vec<_> = copies
+                            .extract_if(.., |it| it.sent.target == sent.target)
+                            .collect();
+                        for CopyInFlight { index, sent, copy } in earlier {
                             self.note(sent, copy, until, &mut outcomes[index]).await;
                         }
                         allowed = self.check_target(queue, &target);
@@ -332,16 +359,16 @@ impl DeadLetterForwarder<'_> {
                     }
                     sent_to.insert(target.number);
                     let queuing = queuing(service.clone(), publication.clone());
-                    let (copy, is_queued) = send(queuing, until, self.parked).await;
-                    match suspect.remove(&sent.1) || !is_queued {
+                    let CopyAttempt { copy, is_queued } = send(queuing, until, self.parked).await;
+                    match suspect.remove(&sent.target) || !is_queued {
                         true => self.note(sent, copy, until, &mut outcomes[index]).await,
-                        false => copies.push((index, sent, copy)),
+                        false => copies.push(CopyInFlight { index, sent, copy }),
                     }
                 }
             }
         }
         let until = Instant::now() + CONFIRM_WAIT_MAX;
-        for (index, sent, copy) in copies {
+        for CopyInFlight { index, sent, copy } in copies {
             self.note(sent, copy, until, &mut outcomes[index]).await;
         }
         outcomes
@@ -361,7 +388,7 @@ impl DeadLetterForwarder<'_> {
 
     async fn note(
         &mut self,
-        sent: (MessageId, QueueNumber),
+        sent: LetterCopyId,
         mut copy: PendingCopy,
         until: Instant,
         outcome: &mut LetterOutcome,
@@ -381,7 +408,7 @@ impl DeadLetterForwarder<'_> {
                         | QueueError::Refused { .. }
                         | QueueError::Unsupported { .. }
                 ) {
-                    self.refusing.insert(sent.1);
+                    self.refusing.insert(sent.target);
                 }
                 *outcome = Err(error);
             }
@@ -396,7 +423,8 @@ impl DeadLetterForwarder<'_> {
         copies_record: bool,
         letters: &[DeadLetter],
     ) -> Result<Vec<LetterOutcome>, QueueError> {
-        let (service, source) = (&self.led.served.service, &self.led.served.id);
+        let service = &self.led.served.service;
+        let source = &self.led.served.id;
         let find = || {
             let found = service
                 .broker

@@ -86,7 +86,8 @@ impl ServedLog {
             let mut located = runs
                 .iter()
                 .flat_map(|(run, facts)| run.messages.ids().map(|id| (MessageId(id), *facts)));
-            let (mut messages, mut records) = (Vec::new(), Vec::new());
+            let mut messages = Vec::new();
+            let mut records = Vec::new();
             for (record, (id, facts)) in read
                 .into_iter()
                 .take(query.count as usize)

@@ -114,7 +114,7 @@ impl ServedLog {
     pub(super) fn lead(&self) -> Arc<LedLog> {
         let group = &self.partition.group;
         let mut all = self.service.queue_logs.led.lock();
-        let term = group.leader().1;
+        let (_, term) = group.leader();
         if let Some(led) = all.get(&self.id.key())
             && led.term == term
             && Arc::ptr_eq(&led.served.partition, &self.partition)
@@ -246,8 +246,11 @@ impl LedLog {
         write: LeaderWrite,
     ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
     {
-        let (broker, group) = (&self.served.service.broker, &self.served.partition.group);
-        let (command, batch, priority) = (command.encode(), write.batch, write.priority);
+        let broker = &self.served.service.broker;
+        let group = &self.served.partition.group;
+        let command = command.encode();
+        let batch = write.batch;
+        let priority = write.priority;
         let bytes = (command.len() + batch.as_ref().map_or(0, Batch::total_bytes)) as u64;
         if let Some((follower, left)) =
             broker.short_follower(group, priority, bytes, batch.is_some())
@@ -375,7 +378,8 @@ mod tests {
 
     #[test]
     fn the_clock_starts_at_the_later_of_engine_and_wall_time_and_then_runs_alone() {
-        let (start, at) = (Instant::now(), Timestamp::from_millis);
+        let start = Instant::now();
+        let at = Timestamp::from_millis;
         let later = start + Duration::from_millis(7);
         for (engine, expected) in [(None, 107), (Some(at(50)), 107), (Some(at(900)), 907)] {
             let clock = LeaderClock::new(engine, at(100), start);

@@ -69,6 +69,14 @@ pub(super) struct LinkLedger {
     problem: Option<String>,
 }
 
+/// Where a link continues to read its session's outbox.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct PollPosition {
+    pub(super) session: QueueSessionId,
+    /// The number of the last event that the link has received.
+    pub(super) after: u64,
+}
+
 impl LinkLedger {
     pub(super) fn new(partition: PartitionIndex) -> Self {
         Self {
@@ -127,18 +135,22 @@ impl LinkLedger {
         &mut self.waiting[last]
     }
 
-    /// Adds an operation. If a `Settle` is too long and is split, the reply reports only the faults of its last part.
+    /// Adds an operation. With a `definition`, the queue is configured first if need be. If a `Settle` is too long and
+    /// is split, the reply reports only the faults of its last part.
     pub(super) fn submit(
         &mut self,
-        queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
+        queue: QueueNumber,
+        definition: Option<&Arc<QueueDefinition>>,
         mut operation: QueueOperation,
     ) -> PendingReply {
         while let Some(part) = split_settlement(&mut operation) {
-            self.submit(queue, part);
+            self.submit(queue, definition, part);
         }
         let bytes = operation_bytes(&operation);
         match check_size(bytes) {
-            Ok(()) => self.round_for(bytes).push(queue, operation, false),
+            Ok(()) => self
+                .round_for(bytes)
+                .push(queue, definition, operation, false),
             Err(error) => PendingReply::finished(Err(error)),
         }
     }
@@ -147,11 +159,13 @@ impl LinkLedger {
     /// sync.
     pub(super) fn submit_lingering(
         &mut self,
-        queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
+        queue: QueueNumber,
+        definition: Option<&Arc<QueueDefinition>>,
         operation: QueueOperation,
     ) -> PendingReply {
-        let (is_first, had_news) = (self.waiting.is_empty(), self.has_news);
-        let pending = self.submit(queue, operation);
+        let is_first = self.waiting.is_empty();
+        let had_news = self.has_news;
+        let pending = self.submit(queue, definition, operation);
         self.lingers_until = is_first.then(|| Instant::now() + LINGER);
         if is_first && self.linger_timer.is_some() {
             self.has_news = had_news;
@@ -175,7 +189,7 @@ impl LinkLedger {
         if !runs.is_empty() {
             let runs = runs.iter().map(HandedRun::lease).collect();
             let operation = QueueOperation::Settle(runs, Settlement::Unsent);
-            self.submit((queue, None), operation);
+            self.submit(queue, None, operation);
         }
     }
 
@@ -204,7 +218,7 @@ impl LinkLedger {
         let inbox = ConsumerInbox::new(queue.clone(), terms, wake);
         self.consumers.insert(number, inbox);
         let attach = QueueOperation::Attach(number, terms);
-        (number, self.submit((queue.number, Some(queue)), attach))
+        (number, self.submit(queue.number, Some(queue), attach))
     }
 
     /// Removes a consumer and requeues its unread messages. `None` if the consumer has ended already.
@@ -215,9 +229,10 @@ impl LinkLedger {
             return None;
         }
         inbox.is_leaving = true;
-        let (queue, unread) = (inbox.queue.number, std::mem::take(&mut inbox.handed));
+        let queue = inbox.queue.number;
+        let unread = std::mem::take(&mut inbox.handed);
         // Detach first, so that the requeued messages go to another consumer.
-        let pending = self.submit((queue, None), QueueOperation::Detach(consumer));
+        let pending = self.submit(queue, None, QueueOperation::Detach(consumer));
         self.give_back(queue, &unread);
         Some(pending)
     }
@@ -300,10 +315,13 @@ impl LinkLedger {
         restarts
     }
 
-    /// The open session, and the number of the last event received from it.
-    pub(super) fn poll_position(&self) -> Option<(QueueSessionId, u64)> {
+    /// `None` while no session is open.
+    pub(super) fn poll_position(&self) -> Option<PollPosition> {
         let session = self.session.as_ref().filter(|it| it.is_open())?;
-        Some((session.id, session.events_seen))
+        Some(PollPosition {
+            session: session.id,
+            after: session.events_seen,
+        })
     }
 
     /// The session's last round that is known to be applied.
@@ -312,7 +330,7 @@ impl LinkLedger {
     }
 
     /// Handles the events that follow a poll position.
-    pub(super) fn receive(&mut self, polled: (QueueSessionId, u64), events: Vec<SessionEvent>) {
+    pub(super) fn receive(&mut self, polled: PollPosition, events: Vec<SessionEvent>) {
         if self.poll_position() != Some(polled) || events.is_empty() {
             return;
         }

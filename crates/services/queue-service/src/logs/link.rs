@@ -35,6 +35,14 @@ pub(crate) struct QueueLink {
     this: Weak<Self>,
 }
 
+/// The result of [`QueueLink::take`].
+pub(crate) struct TakenRuns {
+    /// The messages that are now leased.
+    pub(crate) runs: Vec<HandedRun>,
+    /// How many messages are still ready in this log.
+    pub(crate) ready: u64,
+}
+
 impl QueueLink {
     pub(super) fn new(service: &Arc<QueueService>, log: QueueLogId) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
@@ -56,7 +64,7 @@ impl QueueLink {
         queue: &Arc<QueueDefinition>,
         operation: QueueOperation,
     ) -> PendingReply {
-        self.update(|ledger| ledger.submit((queue.number, Some(queue)), operation))
+        self.update(|ledger| ledger.submit(queue.number, Some(queue), operation))
     }
 
     /// See [`LinkLedger::submit_lingering`].
@@ -65,7 +73,7 @@ impl QueueLink {
         queue: &Arc<QueueDefinition>,
         operation: QueueOperation,
     ) -> PendingReply {
-        self.update(|ledger| ledger.submit_lingering((queue.number, Some(queue)), operation))
+        self.update(|ledger| ledger.submit_lingering(queue.number, Some(queue), operation))
     }
 
     /// Adds an operation without a `Configure`.
@@ -74,7 +82,7 @@ impl QueueLink {
         queue: QueueNumber,
         operation: QueueOperation,
     ) -> PendingReply {
-        self.update(|ledger| ledger.submit((queue, None), operation))
+        self.update(|ledger| ledger.submit(queue, None, operation))
     }
 
     /// Adds one record for all these queues. Waits for memory.
@@ -176,7 +184,8 @@ impl QueueLink {
             let needs_batch = !enqueues.is_empty();
             for (queue, operation) in operations {
                 pending_replies.push(round.push(
-                    (queue.number, Some(&queue)),
+                    queue.number,
+                    Some(&queue),
                     operation,
                     needs_batch,
                 ));
@@ -185,13 +194,13 @@ impl QueueLink {
         })
     }
 
-    /// Takes messages, and also returns how many are still ready. Dropping the future requeues the messages as unsent.
+    /// Takes messages. Dropping the future requeues the messages as unsent.
     pub(crate) async fn take(
         &self,
         queue: &Arc<QueueDefinition>,
         count: u32,
         taker: MessageTaker,
-    ) -> Result<(Vec<HandedRun>, u64), QueueError> {
+    ) -> Result<TakenRuns, QueueError> {
         let mut guard = TakeGuard {
             link: self,
             queue: queue.number,
@@ -215,7 +224,7 @@ impl QueueLink {
                         self.update(|ledger| ledger.give_back(queue.number, &surplus));
                     }
                 }
-                Ok((runs, ready))
+                Ok(TakenRuns { runs, ready })
             }
             reply => Err(refusal(queue, &reply)),
         }
@@ -255,7 +264,8 @@ impl QueueLink {
 
     /// Spawns the driver; `None` during a shutdown.
     fn start(&self) -> Option<()> {
-        let (service, link) = (self.service.upgrade()?, self.this.upgrade()?);
+        let service = self.service.upgrade()?;
+        let link = self.this.upgrade()?;
         if service.broker.is_stopping() || *service.queue_logs.closing.borrow() {
             return None;
         }

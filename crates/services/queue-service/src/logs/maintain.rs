@@ -44,7 +44,8 @@ pub(super) struct TermGuard(pub(super) Arc<LedLog>);
 impl Drop for TermGuard {
     fn drop(&mut self) {
         let served = &self.0.served;
-        let (mut all, key) = (served.service.queue_logs.led.lock(), served.id.key());
+        let mut all = served.service.queue_logs.led.lock();
+        let key = served.id.key();
         if (all.get(&key)).is_some_and(|known| Arc::ptr_eq(known, &self.0)) {
             all.remove(&key);
         }
@@ -68,7 +69,8 @@ pub(super) async fn run(term: TermGuard, drops: BTreeMap<QueueNumber, DropCounts
 }
 
 async fn term_ends(led: &LedLog) {
-    let (service, id) = (&led.served.service, &led.served.id);
+    let service = &led.served.service;
+    let id = &led.served.id;
     let removed = async {
         let mut tables = service.broker.watch_partitions();
         while (service.broker.find_partition(&id.topic, id.partition))
@@ -109,7 +111,8 @@ async fn tick(led: &LedLog) {
 }
 
 async fn end_silent_sessions(led: &LedLog) {
-    let (service, log) = (&led.served.service, &led.served.id);
+    let service = &led.served.service;
+    let log = &led.served.id;
     let group = &led.served.partition.group;
     let mut changes = group.attached_changes();
     let mut may_pace = false;
@@ -145,7 +148,8 @@ async fn end_silent_sessions(led: &LedLog) {
 
 /// Deletes the queues that the topology has deleted, and updates outdated settings.
 async fn follow_topology(led: &LedLog) {
-    let (service, log) = (&led.served.service, &led.served.id);
+    let service = &led.served.service;
+    let log = &led.served.id;
     let mut topology_changes = service.topology_opened().await.applied();
     let mut changes = led.served.partition.group.attached_changes();
     loop {

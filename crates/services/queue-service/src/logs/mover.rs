@@ -52,16 +52,29 @@ enum SpaceStep {
 #[derive(Debug, Default)]
 struct SpaceHistory {
     high_watermark: Option<Offset>,
-    /// The end offset of the oldest segment, and the number of live messages in it.
-    oldest: Option<(Offset, u64)>,
+    oldest: Option<OldestSegment>,
     /// The average bytes per record, not counting the body, in the latest copies. The engine knows only the bodies'
     /// sizes.
     overhead: u64,
-    /// The totals behind `overhead`: the number of copied records, and their bytes without the bodies.
-    copied: (u64, u64),
+    /// The totals from which `overhead` is computed.
+    copied: CopiedTotals,
     /// The log's end when it was last emptied.
     emptied: Option<LogIndex>,
     low_disk: LowDiskRule,
+}
+
+/// The oldest segment of the log, as the last pass found it.
+#[derive(Clone, Copy, Debug)]
+struct OldestSegment {
+    end_offset: Offset,
+    live_messages: u64,
+}
+
+#[derive(Debug, Default)]
+struct CopiedTotals {
+    records: u64,
+    /// The bytes of those records without their bodies.
+    overhead_bytes: u64,
 }
 
 impl SpaceHistory {
@@ -98,7 +111,9 @@ impl SpaceHistory {
                 false => SpaceStep::Rest,
             };
         };
-        let (mut bytes, mut live_bytes, mut overheads) = (0_u128, 0_u128, 0_u128);
+        let mut bytes = 0_u128;
+        let mut live_bytes = 0_u128;
+        let mut overheads = 0_u128;
         let is_worthwhile = sealed().any(|segment| {
             let records = segment.end_offset.since(segment.base_offset).max(1);
             let alive = live(segment.base_offset..segment.end_offset).min(records);
@@ -112,10 +127,14 @@ impl SpaceHistory {
         if !is_worthwhile && (u128::from(bodies()) + overheads) * 2 > bytes {
             return SpaceStep::Rest;
         }
-        let (end, alive) = (oldest.end_offset, live(ends.log_start..oldest.end_offset));
-        self.oldest = Some((end, alive));
-        let drained = before.filter(|(was, _)| *was == end);
-        let drained = drained.map(|(_, before)| before.saturating_sub(alive));
+        let end = oldest.end_offset;
+        let alive = live(ends.log_start..oldest.end_offset);
+        self.oldest = Some(OldestSegment {
+            end_offset: end,
+            live_messages: alive,
+        });
+        let drained = before.filter(|before| before.end_offset == end);
+        let drained = drained.map(|before| before.live_messages.saturating_sub(alive));
         if drained.is_none_or(|drained| drained > 0 && drained * DRAIN_PASSES >= alive) {
             return SpaceStep::Watch;
         }
@@ -163,21 +182,22 @@ pub(super) async fn run(led: &LedLog) {
 /// Whether a replica's disk is so full that publishers are paused, or soon will be.
 fn is_low_on_disk(led: &LedLog) -> bool {
     let voters = led.served.partition.group.members().voters;
-    led.served.service.broker.least_headroom(&voters).1 < 2 * PAUSE_HEADROOM_BYTES
+    let (_, headroom) = led.served.service.broker.least_headroom(&voters);
+    headroom < 2 * PAUSE_HEADROOM_BYTES
 }
 
 fn next_step(led: &LedLog, history: &mut SpaceHistory, is_low_on_disk: bool) -> SpaceStep {
     let served = &led.served;
-    let (segments, ends) = (served.partition.group.log().segments(), served.ends());
+    let segments = served.partition.group.log().segments();
+    let ends = served.ends();
     // Count on a clone, so that applying entries is not blocked meanwhile.
     let engine = served.engine(QueueEngine::clone).unwrap_or_default();
-    let (floor, live) = (engine.list_floor(), |offsets| {
-        live_records(&engine, offsets)
-    });
+    let floor = engine.list_floor();
+    let live = |offsets| live_records(&engine, offsets);
     if !history.low_disk.is_copying {
         // Keep the totals while copying goes on. The overhead is then the average over all messages, so the copying
         // comes to an end however much their headers differ.
-        history.copied = (0, 0);
+        history.copied = CopiedTotals::default();
     }
     history.low_disk.is_copying &= is_low_on_disk;
     let messages = is_low_on_disk.then(|| LiveMessages {
@@ -206,7 +226,8 @@ async fn perform(
     step: SpaceStep,
     history: &mut SpaceHistory,
 ) -> Result<bool, LeaderFault> {
-    let (service, partition) = (&led.served.service, &led.served.partition);
+    let service = &led.served.service;
+    let partition = &led.served.partition;
     match step {
         SpaceStep::Advance(to) => advance(led, to).await.map(|()| true),
         SpaceStep::Roll => {
@@ -220,7 +241,8 @@ async fn perform(
 }
 
 async fn advance(led: &LedLog, to: Offset) -> Result<(), LeaderFault> {
-    let (service, partition) = (&led.served.service, &led.served.partition);
+    let service = &led.served.service;
+    let partition = &led.served.partition;
     // Every replica's engine holds the log start back if a message has arrived meanwhile.
     let moved = service.broker.move_log_start(partition, to).await;
     moved
@@ -250,23 +272,25 @@ async fn copy_all(
         };
         offsets.start = last.plus(count.into());
         has_copied = true;
-        let (copied, beside_bodies) = &mut history.copied;
-        *copied += records.len() as u64;
+        let copied = &mut history.copied;
+        copied.records += records.len() as u64;
         let mut bodies = 0;
         let mut builder = BatchBuilder::new(Codec::None);
         for record in &records {
             let record = record.as_ref().map_err(|_| {
                 LeaderFault::Refused("a message's record cannot be decoded".to_owned())
             })?;
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            let key = record.key.as_deref();
+            let value = record.value.as_deref();
             bodies += value.map_or(0, <[u8]>::len);
             builder.push(record.timestamp, key, value, &record.headers);
         }
         drop(records);
         let copies = (builder.build()).map_err(|error| LeaderFault::Refused(error.to_string()))?;
-        let (batch, bytes) = (claim_of(&copies), copies.total_bytes());
-        *beside_bodies += bytes.saturating_sub(bodies) as u64;
-        history.overhead = beside_bodies.div_ceil(*copied);
+        let batch = claim_of(&copies);
+        let bytes = copies.total_bytes();
+        copied.overhead_bytes += bytes.saturating_sub(bodies) as u64;
+        history.overhead = copied.overhead_bytes.div_ceil(copied.records);
         let moved = QueueAction::Moved { batch, from };
         if led.apply(Some(copies), moved).await? != ActionOutcome::Applied {
             return Ok(true);

@@ -266,7 +266,8 @@ pub(super) fn encode_answer(answer: LeaderResult) -> ServiceMessage {
     let mut builder = BatchBuilder::new(Codec::None);
     let head: AnswerHead = answer.map(|LeaderAnswer { reply, records }| {
         for record in &records {
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            let key = record.key.as_deref();
+            let value = record.value.as_deref();
             builder.push(record.timestamp, key, value, &record.headers);
         }
         (reply, records.iter().map(|it| it.offset).collect())
@@ -276,7 +277,8 @@ pub(super) fn encode_answer(answer: LeaderResult) -> ServiceMessage {
         _ => encode_head(&head),
     };
     if head.len() > TRANSFER_BYTES_MAX {
-        let (bytes, limit) = (head.len() as u64, TRANSFER_BYTES_MAX as u64);
+        let bytes = head.len() as u64;
+        let limit = TRANSFER_BYTES_MAX as u64;
         return encode_answer(Err(LeaderFault::TooLarge { bytes, limit }));
     }
     let bodies = encode_batch(builder.build().ok());

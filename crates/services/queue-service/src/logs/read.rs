@@ -1,5 +1,6 @@
 //! The leader's answers to requests that change nothing.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ impl QueueService {
     /// lease at a time, which is also the fallback if this call fails.
     pub(crate) async fn pass_gap(
         self: &Arc<Self>,
-        (log, partition): (&QueueLogId, &Arc<LocalPartition>),
+        log: &QueueLogId,
+        partition: &Arc<LocalPartition>,
         queue: QueueNumber,
         isolation: Isolation,
         from: Offset,
@@ -135,7 +137,8 @@ impl ServedLog {
     ) -> Result<T, LeaderFault> {
         let began = Instant::now();
         let group = &self.partition.group;
-        let (mut commands, mut ends) = (group.attached_changes(), group.watch());
+        let mut commands = group.attached_changes();
+        let mut ends = group.watch();
         let mut has_changed = false;
         loop {
             let left = wait.saturating_sub(began.elapsed());
@@ -194,9 +197,11 @@ impl ServedLog {
                 if records.iter().all(is_absent)
                     && let Some(last) = located.iter().flatten().last()
                 {
-                    let (log, isolation) = ((&self.id, &self.partition), self.isolation_of(queue));
+                    let isolation = self.isolation_of(queue);
                     let from = last.offset.plus(last.messages.count.into());
-                    self.service.pass_gap(log, queue, isolation, from).await;
+                    self.service
+                        .pass_gap(&self.id, &self.partition, queue, isolation, from)
+                        .await;
                 }
                 let lease_left = self.lease_left(&located, &ends, records.len());
                 return Ok(leased(&runs, &located, records, lease_left));
@@ -260,7 +265,9 @@ impl ServedLog {
                     .zip(0..)
                     .map(move |(id, index)| (run, MessageId(id), index))
             });
-            let (mut deaths, mut records, mut absent) = (Vec::new(), Vec::new(), Vec::new());
+            let mut deaths = Vec::new();
+            let mut records = Vec::new();
+            let mut absent = Vec::new();
             for ((run, id, index), record) in messages.zip(read) {
                 if matches!(record, Err(MissingRecord::Absent)) {
                     absent.push(MessageRun::one(id));
@@ -301,12 +308,12 @@ impl ServedLog {
     ) -> LeaderResult {
         let look = || {
             let ends = self.ends();
-            let from = from.max(ends.log_start);
-            (from, ends.last_stable.since(from))
+            from.max(ends.log_start)..ends.last_stable
         };
-        let is_ready = |found: &(Offset, u64)| found.1 > 0;
-        let (from, count) = self.wait_until(wait, None, look, is_ready).await?;
-        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        let is_ready = |unread: &Range<Offset>| !unread.is_empty();
+        let unread = self.wait_until(wait, None, look, is_ready).await?;
+        let from = unread.start;
+        let count = u32::try_from(unread.end.since(from)).unwrap_or(u32::MAX);
         let read = self
             .read_records(vec![(from, count)], ReadCommitted, bytes_max)
             .await?;
@@ -343,17 +350,16 @@ impl ServedLog {
     /// The header of the last batch or marker that begins below `end`. A read inside a gap returns the next batch, so a
     /// gap needs a binary search.
     async fn header_before(&self, end: Offset) -> Result<Option<BatchHeader>, LeaderFault> {
-        let (mut unknown, mut at, mut found) = (
-            self.ends().log_start..end,
-            end.previous().unwrap_or(end),
-            None,
-        );
+        let mut unknown = self.ends().log_start..end;
+        let mut at = end.previous().unwrap_or(end);
+        let mut found = None;
         while !unknown.is_empty() {
             let unreadable =
                 || LeaderFault::Unavailable(format!("offset {at} cannot be read; try again"));
             match self.read_header(at).await.ok_or_else(unreadable)? {
                 header if header.base_offset() < end => {
-                    (unknown.start, found) = (header.end_offset(), Some(header))
+                    unknown.start = header.end_offset();
+                    found = Some(header);
                 }
                 _ => unknown.end = at,
             }
@@ -403,11 +409,10 @@ fn leased(
     read: Vec<RecordAtOffset>,
     lease_left: Option<Duration>,
 ) -> LeaderAnswer {
-    let (mut ids, mut records) = (
-        Vec::with_capacity(read.len()),
-        Vec::with_capacity(read.len()),
-    );
-    let (mut unreadable, mut absent) = (Vec::new(), Vec::new());
+    let mut ids = Vec::with_capacity(read.len());
+    let mut records = Vec::with_capacity(read.len());
+    let mut unreadable = Vec::new();
+    let mut absent = Vec::new();
     let mut read = read.into_iter();
     let mut covered = 0;
     'runs: for (index, run) in runs.iter().enumerate() {

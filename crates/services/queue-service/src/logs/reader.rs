@@ -46,6 +46,14 @@ pub(super) enum MissingRecord {
 
 pub(super) type RecordAtOffset = Result<Record, MissingRecord>;
 
+struct SizedRecord {
+    /// The bytes of the key, the value and the headers.
+    payload_bytes: usize,
+    /// An upper bound on the bytes that the record takes in a batch.
+    stored_bytes: usize,
+    record: Record,
+}
+
 enum ReadHalt {
     Needs(ReadEffort),
     Log(ReadFromError),
@@ -68,12 +76,14 @@ impl ServedLog {
                 Err(ReadHalt::Needs(effort)) => effort,
                 Err(ReadHalt::Log(ReadFromError::BelowLogStart { .. })) => return Ok(None),
                 Err(ReadHalt::Log(error)) => {
-                    let (topic, partition) = (&self.id.topic, self.id.partition);
+                    let topic = &self.id.topic;
+                    let partition = self.id.partition;
                     let error = (self.service).broker.failed_read(topic, partition, error);
                     return Err(unavailable(&self.id, &error));
                 }
             };
-            let (served, runs) = (self.clone(), runs.clone());
+            let served = self.clone();
+            let runs = runs.clone();
             // Read in a task. A consumer at its limit stops polling this future, which would then keep a decompression
             // permit that producers need.
             let reading = spawn(async move {
@@ -146,7 +156,9 @@ impl<'a> OffsetReader<'a> {
             .iter()
             .flat_map(|&(first, count)| (0..count).map(move |index| first.plus(index.into())));
         let mut records = Vec::new();
-        let (mut payload, mut total, mut has_warned) = (0, 0, false);
+        let mut payload = 0;
+        let mut total = 0;
+        let mut has_warned = false;
         for offset in offsets.take(READ_RECORDS_MAX as usize) {
             if !(self.cursor.as_ref()).is_some_and(|cursor| cursor.holds(offset)) {
                 if self.opened_bytes >= OPENED_BYTES_MAX || (payload > 0 && payload >= bytes_max) {
@@ -166,10 +178,13 @@ impl<'a> OffsetReader<'a> {
             };
             let sized = found.ok().map(|record| {
                 let bytes = payload_bytes(&record.key, &record.value, &record.headers);
-                (bytes, bytes + overhead_bytes(&record.headers), record)
+                SizedRecord {
+                    payload_bytes: bytes,
+                    stored_bytes: bytes + overhead_bytes(&record.headers),
+                    record,
+                }
             });
-            let Some((bytes, stored, record)) = sized.filter(|it| it.1 <= TRANSFER_BYTES_MAX)
-            else {
+            let Some(sized) = sized.filter(|it| it.stored_bytes <= TRANSFER_BYTES_MAX) else {
                 if !std::mem::replace(&mut has_warned, true) {
                     let log = &self.served.id;
                     tracing::warn!(topic = %log.topic, partition = %log.partition, %offset, "a record is malformed or too large for a queue, skipping it");
@@ -178,12 +193,14 @@ impl<'a> OffsetReader<'a> {
                 continue;
             };
             if !records.is_empty()
-                && (payload + bytes > bytes_max || total + stored > READ_BYTES_MAX)
+                && (payload + sized.payload_bytes > bytes_max
+                    || total + sized.stored_bytes > READ_BYTES_MAX)
             {
                 break;
             }
-            (payload, total) = (payload + bytes, total + stored);
-            records.push(Ok(record));
+            payload += sized.payload_bytes;
+            total += sized.stored_bytes;
+            records.push(Ok(sized.record));
         }
         // Copy the records: slices would keep whole batches alive, or cause page faults on a runtime thread.
         if self.effort > ReadEffort::Memory || total < self.opened_bytes / 2 {
@@ -194,10 +211,8 @@ impl<'a> OffsetReader<'a> {
 
     /// A cursor for the batch that holds an offset; `None` for a marker or an aborted batch.
     fn open(&mut self, offset: Offset) -> Result<Option<BatchCursor>, ReadHalt> {
-        let (cache, log) = (
-            &self.served.service.queue_logs.batches,
-            self.served.id.key(),
-        );
+        let cache = &self.served.service.queue_logs.batches;
+        let log = self.served.id.key();
         let seekable = match cache.find(log, offset) {
             Some(seekable) => seekable,
             None => {
@@ -243,8 +258,10 @@ impl<'a> OffsetReader<'a> {
         if read.bytes == 0 {
             // The offset is not readable yet, or no longer is after a failed sync. Neither case may count as a
             // malformed record.
-            let (wanted, end) = (offset, read.next_offset);
-            return Err(ReadHalt::Log(ReadFromError::AboveEnd { wanted, end }));
+            return Err(ReadHalt::Log(ReadFromError::AboveEnd {
+                wanted: offset,
+                end: read.next_offset,
+            }));
         }
         self.ahead_bytes = (self.ahead_bytes * 4).clamp(AHEAD_BYTES_MIN, AHEAD_BYTES_MAX);
         let stored_bytes = read.bytes;

@@ -70,7 +70,8 @@ impl RecordDraft {
     pub(super) fn push(&mut self, publication: &Publication, now: Timestamp) -> u32 {
         let builder = (self.builder).get_or_insert_with(|| BatchBuilder::new(Codec::None));
         let index = u32::try_from(builder.len()).unwrap_or(u32::MAX);
-        let (key, value) = (publication.key.as_deref(), publication.value.as_deref());
+        let key = publication.key.as_deref();
+        let value = publication.value.as_deref();
         builder.push(now, key, value, &publication.headers);
         index
     }

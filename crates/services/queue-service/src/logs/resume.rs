@@ -27,17 +27,17 @@ const QUEUES_PER_ROUND: usize = 4096;
 /// An auto-delete queue expires if bridging the outage would take more touches than this.
 const TOUCHES_MAX: u32 = 100;
 
-/// The consumer that keeps a queue from expiring. Its limit is 0, so it gets no message.
-const GUARD: (ConsumerNumber, ConsumerTerms) = (
-    ConsumerNumber(0),
-    ConsumerTerms {
-        limit: 0,
-        priority: i32::MIN,
-        is_exclusive: false,
-        is_pulling: true,
-        lease: LeaseTerm::Session,
-    },
-);
+/// The consumer that keeps a queue from expiring.
+const GUARD: ConsumerNumber = ConsumerNumber(0);
+
+/// The guard's limit is 0, so it gets no message.
+const GUARD_TERMS: ConsumerTerms = ConsumerTerms {
+    limit: 0,
+    priority: i32::MIN,
+    is_exclusive: false,
+    is_pulling: true,
+    lease: LeaseTerm::Session,
+};
 
 pub(super) fn has_had_outage(engine: &QueueEngine, now: Timestamp) -> bool {
     (engine.next_timer()).is_some_and(|due| due.max(engine.now()).plus(TIMER_DELAY_MAX) < now)
@@ -47,7 +47,8 @@ pub(super) fn has_had_outage(engine: &QueueEngine, now: Timestamp) -> bool {
 /// one command, or an earlier attempt was interrupted. Safe to repeat after an error or a cancellation.
 pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
     let engine = || led.served.engine(QueueEngine::clone).unwrap_or_default();
-    let (before, now) = (engine(), led.now());
+    let before = engine();
+    let now = led.now();
     let is_interrupted = matches!(before.latest_session(LEADER_REPLICA), Some((_, true)));
     if !is_interrupted && before.idle_queues().is_empty() && before.next_safe_time(now) == now {
         return Ok(());
@@ -70,7 +71,7 @@ pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
     let mut guarded = engine().idle_queues();
     guarded.retain(|queue| !queue.is_auto_delete);
     session
-        .round(at, &guarded, QueueOperation::Attach(GUARD.0, GUARD.1))
+        .round(at, &guarded, QueueOperation::Attach(GUARD, GUARD_TERMS))
         .await?;
     session.round(at, &touched, QueueOperation::Touch).await?;
     while at < now {
@@ -84,7 +85,7 @@ pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
         }
     }
     session
-        .round(led.now(), &guarded, QueueOperation::Detach(GUARD.0))
+        .round(led.now(), &guarded, QueueOperation::Detach(GUARD))
         .await?;
     apply(led, led.now(), QueueAction::End(session.id)).await
 }

@@ -76,6 +76,14 @@ struct QueueUse {
     settlement_end: u64,
 }
 
+/// The refusal of some or all records of an `Enqueue`.
+struct EnqueueRefusal {
+    /// How many leading records were stored.
+    stored: usize,
+    /// Why the others were not.
+    error: QueueError,
+}
+
 impl LinkRound {
     pub(super) fn new(created: Instant) -> Self {
         Self {
@@ -171,7 +179,8 @@ impl LinkRound {
         let mut pending = PendingReply::finished(Ok(()));
         for (first, run) in runs {
             pending = self.push(
-                (queue.number, Some(queue)),
+                queue.number,
+                Some(queue),
                 QueueOperation::EnqueueOnce { mark, first, run },
                 true,
             );
@@ -194,7 +203,8 @@ impl LinkRound {
     /// Adds an operation. With a definition, the queue is configured first if need be.
     pub(super) fn push(
         &mut self,
-        (queue, definition): (QueueNumber, Option<&Arc<QueueDefinition>>),
+        queue: QueueNumber,
+        definition: Option<&Arc<QueueDefinition>>,
         operation: QueueOperation,
         needs_batch: bool,
     ) -> PendingReply {
@@ -230,7 +240,8 @@ impl LinkRound {
             (self.operations.len() - 1, bytes)
         });
         let earlier_end = merged.map_or(0, |_| used.settlement_end);
-        (used.last, used.settlement_end) = (Some(index), ids.end.max(earlier_end));
+        used.last = Some(index);
+        used.settlement_end = ids.end.max(earlier_end);
         self.operation_bytes += bytes;
         self.pending_reply(ReplyPosition::Operation {
             index,
@@ -269,14 +280,16 @@ impl LinkRound {
 
     /// Continues without the batch, which a full disk has refused.
     pub(super) fn drop_batch(&mut self, reason: String) {
-        (self.batch, self.records) = (None, RecordDraft::default());
+        self.batch = None;
+        self.records = RecordDraft::default();
         self.no_space = Some(reason);
     }
 
     /// Fails the round's pending replies. From now on only the operations for which [`RoundOperation::is_lasting`]
     /// holds are sent.
     pub(super) fn fail(&mut self, error: QueueError) {
-        (self.batch, self.records) = (None, RecordDraft::default());
+        self.batch = None;
+        self.records = RecordDraft::default();
         self.is_open = false;
         self.outcome.finish(Err(error));
     }
@@ -299,11 +312,12 @@ impl LinkRound {
                 (reply, _) => Ok(reply),
             };
             if let QueueOperation::Enqueue(run) = &one.operation
-                && let Some((accepted, error)) = self.refusal(one.queue, run, &reply)
+                && let Some(EnqueueRefusal { stored, error }) = self.refusal(one.queue, run, &reply)
             {
-                let (first, end) = (run.first as usize, (run.first + run.count) as usize);
+                let first = run.first as usize;
+                let end = (run.first + run.count) as usize;
                 outcome.refused.resize(outcome.refused.len().max(end), None);
-                outcome.refused[first + accepted..end].fill(Some(Arc::new(error)));
+                outcome.refused[first + stored..end].fill(Some(Arc::new(error)));
             }
             if let QueueOperation::Enqueue(run) = &one.operation
                 && let Ok(OperationReply::Refused(OperationRefusal::UnknownQueue)) = &reply
@@ -326,25 +340,32 @@ impl LinkRound {
         missed
     }
 
-    /// How many leading records of a run were stored, and why the others were not.
+    /// `None` unless the reply refuses some records of the run.
     fn refusal(
         &self,
         queue: QueueNumber,
         run: &EnqueueRun,
         reply: &Result<OperationReply, QueueError>,
-    ) -> Option<(usize, QueueError)> {
+    ) -> Option<EnqueueRefusal> {
         let path = || Some(self.queues.get(&queue)?.definition.as_ref()?.path().clone());
         match reply {
             Ok(OperationReply::Count(count)) if *count >= u64::from(run.count) => None,
             Ok(OperationReply::Refused(OperationRefusal::UnknownQueue)) => None,
-            Ok(OperationReply::Count(count)) => {
-                Some((*count as usize, QueueError::QueueFull { queue: path()? }))
-            }
+            Ok(OperationReply::Count(count)) => Some(EnqueueRefusal {
+                stored: *count as usize,
+                error: QueueError::QueueFull { queue: path()? },
+            }),
             Ok(reply) => {
                 let reason = format!("the log of {} replied {reply:?}", path()?);
-                Some((0, QueueError::Refused { reason }))
+                Some(EnqueueRefusal {
+                    stored: 0,
+                    error: QueueError::Refused { reason },
+                })
             }
-            Err(error) => Some((0, error.clone())),
+            Err(error) => Some(EnqueueRefusal {
+                stored: 0,
+                error: error.clone(),
+            }),
         }
     }
 }

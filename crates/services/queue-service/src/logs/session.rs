@@ -145,14 +145,16 @@ impl LinkSession {
         };
         if self.opening == SendState::Due {
             self.opening = SendState::Sent;
-            let (action, batch) = (QueueAction::Open(self.id), None);
+            let action = QueueAction::Open(self.id);
+            let batch = None;
             return Some(RoundAttempt { tag, action, batch });
         }
         let sent = (self.rounds.iter_mut()).find(|sent| sent.state == SendState::Due)?;
         sent.state = SendState::Sent;
         sent.uncertain_attempts += 1;
         let batch = sent.round.batch.clone();
-        (tag.sequence, tag.has_batch) = (Some(sent.sequence), batch.is_some());
+        tag.sequence = Some(sent.sequence);
+        tag.has_batch = batch.is_some();
         // An empty round may be for a window's topic, which must not get an unsynced tail.
         tag.is_transient = sent.round.is_transient && !sent.round.operations.is_empty();
         if tag.has_batch {

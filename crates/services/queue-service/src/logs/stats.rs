@@ -74,6 +74,14 @@ struct ScannedLog {
     cold: Vec<(QueueNumber, WindowSearch)>,
 }
 
+/// What a scan reads about one queue, under one lock of the engine.
+struct EngineReading {
+    counts: QueueCounts,
+    arrivals: u64,
+    /// The time of the engine's latest command, as of which `counts` gives ages.
+    engine_time: Timestamp,
+}
+
 impl QueueService {
     /// The counts of the queues in the logs that this broker leads, ordered by queue number and partition. Each queue
     /// is counted when the iterator reaches it. Does not block: if a window's oldest record is not in memory, the
@@ -135,9 +143,21 @@ impl ScannedLog {
     }
 
     fn stats(&mut self, queue: &Arc<QueueDefinition>) -> Option<QueueStats> {
-        let (number, partition) = (queue.number, self.served.id.partition);
-        let read = |it: &QueueEngine| Some((it.counts(number)?, it.arrivals(number)?, it.now()));
-        let Some((mut counts, arrivals, engine_time)) = self.served.engine(read).flatten() else {
+        let number = queue.number;
+        let partition = self.served.id.partition;
+        let read = |it: &QueueEngine| {
+            Some(EngineReading {
+                counts: it.counts(number)?,
+                arrivals: it.arrivals(number)?,
+                engine_time: it.now(),
+            })
+        };
+        let Some(EngineReading {
+            mut counts,
+            arrivals,
+            engine_time,
+        }) = self.served.engine(read).flatten()
+        else {
             let unread = self.served.unread_without_engine(queue);
             return Some(QueueStats {
                 queue: queue.clone(),
@@ -297,7 +317,8 @@ impl LedLog {
                 )
                 .await
         {
-            (search.reached, search.time) = (reached, header.map(|it| it.base_timestamp()));
+            search.reached = reached;
+            search.time = header.map(|it| it.base_timestamp());
             self.window_searches.lock().insert(queue, search);
         }
         search

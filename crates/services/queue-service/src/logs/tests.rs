@@ -20,7 +20,7 @@ use topology::{
     QueueStorage, Topology, TopologyChange,
 };
 
-use super::ledger::{IDLE_MAX, LinkLedger};
+use super::ledger::{IDLE_MAX, LinkLedger, PollPosition};
 use super::protocol::{
     LeaderAnswer, LeaderFault, LeaderReply, QueueCall, decode_answer, decode_call, decode_head,
     encode_answer, encode_call, encode_head,
@@ -87,7 +87,7 @@ impl LinkBench {
     }
 
     fn submit(&mut self, operation: QueueOperation) -> PendingReply {
-        (self.ledger).submit((self.queue.number, Some(&self.queue)), operation)
+        (self.ledger).submit(self.queue.number, Some(&self.queue), operation)
     }
 
     fn take(&mut self, count: u32) -> PendingReply {
@@ -103,7 +103,8 @@ impl LinkBench {
             is_pulling: false,
             lease,
         };
-        self.ledger.attach(&self.queue, terms, Arc::default()).0
+        let (consumer, _) = self.ledger.attach(&self.queue, terms, Arc::default());
+        consumer
     }
 
     fn next(&mut self) -> Option<RoundAttempt> {
@@ -137,14 +138,15 @@ impl LinkBench {
     }
 
     fn poll(&mut self) {
-        if let Some((session, after)) = self.ledger.poll_position() {
+        if let Some(position) = self.ledger.poll_position() {
+            let PollPosition { session, after } = position;
             let is_intact = (self.engine).has_reached(session, self.ledger.last_applied(), after);
             match self
                 .engine
                 .events(session, after, 100)
                 .filter(|_| is_intact)
             {
-                Some(events) => self.ledger.receive((session, after), events),
+                Some(events) => self.ledger.receive(position, events),
                 None => self.ledger.lose_session(session),
             }
         }
@@ -174,7 +176,8 @@ fn run(first: u64, count: u32) -> MessageRun {
 }
 
 fn accept(first: u64, count: u32) -> QueueOperation {
-    let (messages, claim) = (run(first, count), LeaseClaim::Serial(1));
+    let messages = run(first, count);
+    let claim = LeaseClaim::Serial(1);
     QueueOperation::Settle(vec![LeaseRun { messages, claim }], Settlement::Accept)
 }
 
@@ -190,7 +193,9 @@ fn every_publish_is_stored_once_whatever_is_lost_delayed_or_reordered() {
     let mut chance = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..50 {
         let mut bench = LinkBench::new(FieldTable::default());
-        let (mut pending_replies, mut sent, mut late) = (Vec::new(), Vec::new(), Vec::new());
+        let mut pending_replies = Vec::new();
+        let mut sent = Vec::new();
+        let mut late = Vec::new();
         for _ in 0..300 {
             match chance.random_range(0..6) {
                 0 => pending_replies.push(bench.publish()),
@@ -261,8 +266,9 @@ fn merged_settles_report_only_their_own_faults() {
 #[test]
 fn on_a_full_disk_acknowledgements_pass_but_not_those_of_a_transaction() {
     let mut bench = LinkBench::holding(2);
-    let (published, plain) = (bench.publish(), bench.submit(accept(0, 1)));
-    let tied = (bench.ledger.round_for(0)).push((bench.queue.number, None), accept(1, 1), true);
+    let published = bench.publish();
+    let plain = bench.submit(accept(0, 1));
+    let tied = (bench.ledger.round_for(0)).push(bench.queue.number, None, accept(1, 1), true);
     let attempt = bench.next().unwrap();
     let full = Err(LeaderFault::NoSpace("full".into()));
     assert!(bench.ledger.answered(attempt.tag, full));
@@ -311,7 +317,8 @@ fn after_the_deadline_settles_still_apply_and_late_takes_are_returned() {
     bench.drain();
     let taken = bench.take(1);
     let in_flight = bench.next().unwrap();
-    let (published, accepted) = (bench.publish(), bench.submit(accept(0, 1)));
+    let published = bench.publish();
+    let accepted = bench.submit(accept(0, 1));
     bench
         .ledger
         .tick(Instant::now() + ANSWER_WAIT_MAX, ANSWER_WAIT_MAX);
@@ -337,8 +344,9 @@ fn an_ended_session_fails_what_was_sent_and_passes_the_rest_on() {
     bench.drain();
     let sent = bench.publish();
     bench.next().unwrap();
-    let (unsent, attaching) = (bench.publish(), bench.attach(LeaseTerm::Session));
-    let (session, _) = bench.ledger.poll_position().unwrap();
+    let unsent = bench.publish();
+    let attaching = bench.attach(LeaseTerm::Session);
+    let session = bench.ledger.poll_position().unwrap().session;
     bench.command(QueueAction::End(session));
     bench.drain();
     let stored = sent.stored();
@@ -357,7 +365,7 @@ fn an_unsent_transaction_does_not_pass_to_the_next_session() {
     let mut bench = LinkBench::holding(1);
     let unsent = bench.publish();
     bench.ledger.round_for(0).is_pinned = true;
-    let (session, _) = bench.ledger.poll_position().unwrap();
+    let session = bench.ledger.poll_position().unwrap().session;
     bench.command(QueueAction::End(session));
     bench.drain();
     let stored = unsent.stored();
@@ -369,7 +377,8 @@ fn an_unsent_transaction_does_not_pass_to_the_next_session() {
 fn a_log_that_has_lost_an_applied_round_gets_a_new_session() {
     for sees_replies in [false, true] {
         let mut bench = LinkBench::holding(0);
-        let before = (bench.engine.clone(), bench.end);
+        let engine_before = bench.engine.clone();
+        let end_before = bench.end;
         bench.publish();
         let attempt = bench.next().unwrap();
         let outcome = bench.apply(&attempt);
@@ -377,7 +386,8 @@ fn a_log_that_has_lost_an_applied_round_gets_a_new_session() {
         if sees_replies {
             bench.poll();
         }
-        (bench.engine, bench.end) = before;
+        bench.engine = engine_before;
+        bench.end = end_before;
         let published = bench.publish();
         bench.drain();
         published.stored().unwrap();
@@ -389,12 +399,13 @@ fn a_log_that_has_lost_an_applied_round_gets_a_new_session() {
 fn an_unanswered_session_is_given_up_only_if_it_has_leases_or_consumers() {
     let mut bench = LinkBench::holding(0);
     bench.ledger.holding.clear();
-    let (timeout, unheard_max) = (Duration::from_secs(10), Duration::from_secs(8));
+    let timeout = Duration::from_secs(10);
+    let unheard_max = Duration::from_secs(8);
     let later = Instant::now() + unheard_max;
     assert!(!bench.ledger.fence(timeout, later));
     let consumer = bench.attach(LeaseTerm::Session);
     bench.drain();
-    let (session, _) = bench.ledger.poll_position().unwrap();
+    let session = bench.ledger.poll_position().unwrap().session;
     bench.ledger.heard(session, later);
     assert!(!bench.ledger.fence(timeout, later + unheard_max / 2));
     assert!(bench.ledger.fence(timeout, later + unheard_max));
@@ -444,8 +455,8 @@ fn a_long_outbox_is_acknowledged_by_one_empty_round() {
     assert_eq!(bench.drain(), 0);
     (0..UNACKNOWLEDGED_MAX).for_each(|_| drop(bench.submit(QueueOperation::Touch)));
     assert_eq!(bench.drain(), 2);
-    let (session, seen) = bench.ledger.poll_position().unwrap();
-    assert_eq!(bench.engine.events(session, seen - 1, 1), Some(Vec::new()));
+    let PollPosition { session, after } = bench.ledger.poll_position().unwrap();
+    assert_eq!(bench.engine.events(session, after - 1, 1), Some(Vec::new()));
 }
 
 #[test]
@@ -485,7 +496,7 @@ fn an_answer_reads_back_and_no_cut_of_it_does() {
 fn a_lingering_acknowledgement_shares_the_next_round_and_delays_no_earlier_operation() {
     let mut bench = LinkBench::holding(2);
     let accept = |bench: &mut LinkBench, id| {
-        (bench.ledger).submit_lingering((bench.queue.number, None), accept(id, 1));
+        (bench.ledger).submit_lingering(bench.queue.number, None, accept(id, 1));
     };
     let sends_both = |bench: &mut LinkBench| matches!(bench.next().unwrap().action, QueueAction::Round(it) if it.operations.len() == 2);
     accept(&mut bench, 0);

@@ -112,9 +112,9 @@ impl AcquiredBatches {
             && let Some(last) = self.runs.last()
             && let Ok(log) = self.service.log_of(queue, *partition)
         {
-            let (log, from) = ((&log, &self.local), offsets(last).end);
+            let from = offsets(last).end;
             self.service
-                .pass_gap(log, queue.number, isolation, from)
+                .pass_gap(&log, &self.local, queue.number, isolation, from)
                 .await;
         }
         self.settle_outside(&read.held, Settlement::Accept);
@@ -126,7 +126,8 @@ impl AcquiredBatches {
     fn settle_outside(&mut self, kept: &[Range<Offset>], settlement: Settlement) {
         let mut others = Vec::new();
         for run in mem::take(&mut self.runs) {
-            let (Range { mut start, end }, claim) = (offsets(&run), run.lease().claim);
+            let Range { mut start, end } = offsets(&run);
+            let claim = run.lease().claim;
             while start < end {
                 let next = kept.get(kept.partition_point(|range| range.end <= start));
                 let (is_kept, until) = match next {
@@ -161,6 +162,12 @@ impl Drop for AcquiredBatches {
 fn offsets(run: &HandedRun) -> Range<Offset> {
     let first = Offset::new(run.messages.first.0);
     first..first.plus(run.messages.count.into())
+}
+
+/// A partition that this broker leads, and how many of its records a `Take` would get.
+struct ReadyRecords {
+    local: Arc<LocalPartition>,
+    count: u64,
 }
 
 impl QueueService {
@@ -208,20 +215,18 @@ impl QueueService {
         let counted = join_all(request.partitions.iter().map(|one| self.count_ready(one))).await;
         let ready = counted
             .iter()
-            .map(|one| one.as_ref().map_or(0, |one| one.1));
+            .map(|one| one.as_ref().map_or(0, |one| one.count));
         let counts = plan_takes(ready, request.records_max);
         let mut takes = Vec::new();
         for ((from, counted), count) in request.partitions.iter().zip(counted).zip(counts) {
-            let local = counted.map(|(local, _)| local);
+            let local = counted.map(|ready| ready.local);
             takes.push(self.lease_records(from, local, count, request.owner));
         }
         let mut partitions = join_all(takes).await;
-        let (bytes_max, mut bytes) = (
-            request
-                .bytes_max
-                .min(self.broker.settings().fetch_bytes_max),
-            0,
-        );
+        let bytes_max = request
+            .bytes_max
+            .min(self.broker.settings().fetch_bytes_max);
+        let mut bytes = 0;
         let configs = self.topology(|it| it.share_group_configs(request.group.as_str()));
         let isolation = share_group_isolation(&configs);
         for outcome in &mut partitions {
@@ -258,10 +263,11 @@ impl QueueService {
     async fn count_ready(
         self: &Arc<Self>,
         of: &SharePartition,
-    ) -> Result<(Arc<LocalPartition>, u64), AcquireError> {
+    ) -> Result<ReadyRecords, AcquireError> {
         let local = self.led_partition(of).await?;
         let counting = self.wait_takeable_in(&of.queue, of.partition, Duration::ZERO);
-        Ok((local, with_quorum(counting).await?))
+        let count = with_quorum(counting).await?;
+        Ok(ReadyRecords { local, count })
     }
 
     async fn lease_records(

@@ -160,7 +160,8 @@ impl TestQueue {
     }
 
     /// Waits until this many messages are ready, held and dead.
-    pub(crate) async fn reaches(&self, expected: (u64, u64, u64)) {
+    pub(crate) async fn reaches(&self, ready: u64, held: u64, dead: u64) {
+        let expected = (ready, held, dead);
         let what = format!("ready, held and dead are {expected:?}");
         eventually(&what, async || {
             let counts = self.counts().await;

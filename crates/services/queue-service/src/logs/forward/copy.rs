@@ -18,6 +18,21 @@ use crate::{PublishTicket, QueueError, QueueService};
 /// Resolves once a target has stored or refused its copy of a letter.
 pub(super) type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
 
+/// The result of [`send`].
+pub(super) struct CopyAttempt {
+    pub(super) copy: PendingCopy,
+    /// Whether the copy was queued for writing in time.
+    pub(super) is_queued: bool,
+}
+
+/// A copy that is queued for writing.
+struct QueuedCopy {
+    service: Arc<QueueService>,
+    publishing: PublishTicket,
+    /// `Some` only if the target dead-letters the messages that it refuses.
+    copy: Option<Publication>,
+}
+
 /// Resolves once the copy has memory and is queued for writing.
 pub(super) fn queuing(
     service: Arc<QueueService>,
@@ -29,24 +44,25 @@ pub(super) fn queuing(
             .await;
         let rejects =
             |it: &Arc<QueueDefinition>| it.settings.overflow == QueueOverflow::RejectAndDeadLetter;
-        (
+        QueuedCopy {
             service,
             publishing,
-            copy.queues.iter().any(rejects).then_some(copy),
-        )
+            copy: copy.queues.iter().any(rejects).then_some(copy),
+        }
     };
     // Without `unconstrained`, tokio's cooperative yielding would look to the caller like a wait for memory.
     unconstrained(queuing)
-        .map(|(service, publishing, copy)| stored(service, publishing, copy).boxed())
+        .map(|queued| stored(queued).boxed())
         .boxed()
 }
 
-/// Waits for a copy's outcome. `copy` is `Some` only if its target dead-letters the messages that it refuses.
-async fn stored(
-    service: Arc<QueueService>,
-    publishing: PublishTicket,
-    copy: Option<Publication>,
-) -> Result<(), QueueError> {
+/// Waits for a copy's outcome.
+async fn stored(queued: QueuedCopy) -> Result<(), QueueError> {
+    let QueuedCopy {
+        service,
+        publishing,
+        copy,
+    } = queued;
     let stored = publishing.wait().await;
     if let (Err(QueueError::QueueFull { .. }), Some(copy)) = (&stored, copy)
         && keeps_refused(&service, copy).await
@@ -85,19 +101,25 @@ async fn keeps_refused(service: &QueueService, copy: Publication) -> bool {
     keeps && service.confirm_topology().await.is_ok() && revision() == Some(queue.revision)
 }
 
-/// Waits until the copy is queued for writing, and returns it with whether that happened before `until`. A late copy
-/// takes a slot of `parked` and keeps waiting until it is dropped. If no slot is free, the copy fails.
+/// Waits until the copy is queued for writing, or until `until`. A late copy takes a slot of `parked` and keeps waiting
+/// until it is dropped. If no slot is free, the copy fails.
 pub(super) async fn send(
     mut queuing: BoxFuture<'static, PendingCopy>,
     until: Instant,
     parked: &Arc<Semaphore>,
-) -> (PendingCopy, bool) {
+) -> CopyAttempt {
     if let Ok(copy) = timeout_at(until, &mut queuing).await {
-        return (copy, true);
+        return CopyAttempt {
+            copy,
+            is_queued: true,
+        };
     }
     let Ok(slot) = parked.clone().try_acquire_owned() else {
         let refused = QueueError::unavailable("a target has no memory left");
-        return (ready(Err(refused)).boxed(), false);
+        return CopyAttempt {
+            copy: ready(Err(refused)).boxed(),
+            is_queued: false,
+        };
     };
     let (mut sender, queued) = oneshot::channel::<PendingCopy>();
     // Wait in a task: memory that is granted to a future stays reserved but unused until the future is polled.
@@ -110,7 +132,10 @@ pub(super) async fn send(
         drop(slot);
     });
     let late = async move { queued.await.map_err(QueueError::unavailable)?.await };
-    (late.boxed(), false)
+    CopyAttempt {
+        copy: late.boxed(),
+        is_queued: false,
+    }
 }
 
 #[cfg(test)]
@@ -127,7 +152,7 @@ mod tests {
         let park = async || {
             let (grant, memory) = oneshot::channel::<()>();
             let queuing = memory.map(|_| ready(Ok(())).boxed()).boxed();
-            (grant, send(queuing, Instant::now(), &slots).await.0)
+            (grant, send(queuing, Instant::now(), &slots).await.copy)
         };
         let is_freed = async || {
             timeout(Duration::from_secs(1), slots.acquire())
@@ -135,7 +160,9 @@ mod tests {
                 .is_ok()
         };
         let (grant, copy) = park().await;
-        assert!(park().await.1.await.is_err());
+        let (second_grant, without_slot) = park().await;
+        assert!(without_slot.await.is_err());
+        drop(second_grant);
         grant.send(()).unwrap();
         assert!(is_freed().await);
         copy.await.unwrap();

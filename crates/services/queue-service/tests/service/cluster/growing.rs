@@ -30,7 +30,8 @@ async fn a_lost_log_with_a_remaining_replica_begins_again_and_only_once() {
     let mut stage = Stage::of(5).await;
     let queue = TestQueue::declare(stage.queues(0), "q", &[]).await;
     stage.all_ready().await;
-    let (logs, log) = (name(QUEUE_LOGS_TOPIC), Some(queue.log()));
+    let logs = name(QUEUE_LOGS_TOPIC);
+    let log = Some(queue.log());
     let replicas = stage.replicas(0, QUEUE_LOGS_TOPIC, queue.log().get());
     let queue = queue.at(stage.queues(replicas[2])).await;
     queue.publish(&numbered("lost", 10)).await;

@@ -10,21 +10,35 @@ use tokio::time::{Instant, timeout};
 
 use crate::queues::{TestQueue, bodies, receive};
 
-/// A queue, its log's leader, and the two other brokers.
-async fn queue_on(stage: &Stage) -> (TestQueue, u32, [u32; 2]) {
+/// A queue, and the roles of the three brokers in its log.
+struct PlacedQueue {
+    queue: TestQueue,
+    leader: u32,
+    followers: [u32; 2],
+}
+
+async fn queue_on(stage: &Stage) -> PlacedQueue {
     let queue = TestQueue::declare(stage.queues(0), "q", &[]).await;
     stage.all_ready().await;
     for via in 0..3 {
         queue.at(stage.queues(via)).await.counts().await;
     }
     let leader = stage.leader_of(QUEUE_LOGS_TOPIC, queue.log().get()).await;
-    (queue, leader, [(leader + 1) % 3, (leader + 2) % 3])
+    PlacedQueue {
+        queue,
+        leader,
+        followers: [(leader + 1) % 3, (leader + 2) % 3],
+    }
 }
 
 #[tokio::test]
 async fn a_killed_leader_neither_loses_nor_repeats_a_message_and_leases_stay_valid() {
     let mut stage = Stage::of(3).await;
-    let (queue, leader, [first, second]) = queue_on(&stage).await;
+    let PlacedQueue {
+        queue,
+        leader,
+        followers: [first, second],
+    } = queue_on(&stage).await;
     let publisher = queue.at(stage.queues(first)).await;
     let consumer = queue.at(stage.queues(second)).await;
     publisher.publish(&numbered("held", 1)).await;
@@ -61,7 +75,11 @@ async fn a_killed_leader_neither_loses_nor_repeats_a_message_and_leases_stay_val
 #[tokio::test]
 async fn a_consumer_moves_on_from_a_leader_that_is_cut_off() {
     let stage = Stage::of(3).await;
-    let (queue, leader, [first, second]) = queue_on(&stage).await;
+    let PlacedQueue {
+        queue,
+        leader,
+        followers: [first, second],
+    } = queue_on(&stage).await;
     let publisher = queue.at(stage.queues(first)).await;
     let mut subscription = queue.at(stage.queues(second)).await.subscribe(10).await;
     stage.cut_off(leader);
@@ -76,14 +94,19 @@ async fn a_broker_that_is_cut_off_loses_its_session_and_a_silent_consumer_elsewh
     let timeout_of_6_s =
         |it: &mut BrokerSettings| it.queue_session_timeout = Duration::from_secs(6);
     let stage = Stage::with_settings(3, timeout_of_6_s).await;
-    let (queue, _, [first, second]) = queue_on(&stage).await;
+    let PlacedQueue {
+        queue,
+        followers: [first, second],
+        ..
+    } = queue_on(&stage).await;
     let lost = queue.at(stage.queues(first)).await;
     let other = queue.at(stage.queues(second)).await;
     other.publish(&numbered("m", 2)).await;
     let kept = other.take(1, LeaseTerm::Session).await;
     let mut subscription = lost.subscribe(1).await;
     let held = receive(&mut subscription, 1).await;
-    let (losses, since) = (stage.queues(first).session_losses(), Instant::now());
+    let losses = stage.queues(first).session_losses();
+    let since = Instant::now();
     stage.cut_off(first);
     let again = other.take(2, LeaseTerm::Session).await;
     assert_eq!((bodies(&again), again[0].failures), (bodies(&held), 1));
@@ -101,7 +124,11 @@ async fn a_broker_that_is_cut_off_loses_its_session_and_a_silent_consumer_elsewh
 #[tokio::test]
 async fn an_orderly_shutdown_returns_held_messages_at_once() {
     let mut stage = Stage::of(3).await;
-    let (queue, _, [first, second]) = queue_on(&stage).await;
+    let PlacedQueue {
+        queue,
+        followers: [first, second],
+        ..
+    } = queue_on(&stage).await;
     let leaving = queue.at(stage.queues(first)).await;
     let staying = queue.at(stage.queues(second)).await;
     leaving.publish(&numbered("m", 1)).await;

@@ -94,7 +94,7 @@ async fn a_dead_letter_waits_until_its_leader_has_the_current_topology() {
     });
     let target = TestQueue::declare(&queue.queues, "target", &[]).await;
     queue.settle(&held, Settlement::Reject).await;
-    let dropped = timeout(Duration::from_secs(1), queue.reaches((0, 0, 0))).await;
+    let dropped = timeout(Duration::from_secs(1), queue.reaches(0, 0, 0)).await;
     stage.network.alter(|_, _, _| {});
     // If the leader has changed, the letter is forwarded already.
     let forwarded = timeout(PATIENCE, target.consume(1)).await;
@@ -127,11 +127,13 @@ async fn a_share_group_starts_by_configs_that_its_broker_has_not_seen_yet() {
             .is_ok()
     })
     .await;
-    let (group, topic) = (GroupName::new("g").unwrap(), name("t"));
+    let group = GroupName::new("g").unwrap();
+    let topic = name("t");
     let mut declaring = std::pin::pin!(stage.queues(2).declare_share_queue(&group, &topic));
     // It must not choose the start now.
     assert!(futures_util::FutureExt::now_or_never(&mut declaring).is_none());
     stage.network.alter(|_, _, _| {});
-    let (queue, queues) = (declaring.await.unwrap(), stage.queues(2).clone());
+    let queue = declaring.await.unwrap();
+    let queues = stage.queues(2).clone();
     assert_eq!(TestQueue { queues, queue }.counts().await.ready, 2);
 }

@@ -53,10 +53,10 @@ async fn letters_pass_those_that_another_target_refuses_and_each_target_keeps_it
         pass(&relay, "free", body).await;
         assert_eq!(free.consume(1).await, std::slice::from_ref(body));
     }
-    relay.reaches((0, 0, 3)).await;
+    relay.reaches(0, 0, 3).await;
     assert_eq!(full.consume(4).await, sent);
-    relay.reaches((0, 0, 0)).await;
-    free.reaches((0, 0, 0)).await;
+    relay.reaches(0, 0, 0).await;
+    free.reaches(0, 0, 0).await;
     node.stop().await;
 }
 
@@ -77,10 +77,10 @@ async fn a_letter_that_a_full_target_makes_its_own_dead_letter_is_not_sent_again
             pass(&relay, target, body).await;
         }
     }
-    relay.reaches((0, 0, 1)).await;
-    keeping.reaches((1, 0, 1)).await;
+    relay.reaches(0, 0, 1).await;
+    keeping.reaches(1, 0, 1).await;
     assert_eq!(discarding.consume(2).await, sent);
-    relay.reaches((0, 0, 0)).await;
+    relay.reaches(0, 0, 0).await;
     assert_eq!(keeping.counts().await.dead, 1);
     node.stop().await;
 }
@@ -129,8 +129,8 @@ async fn letters_pass_those_for_a_target_without_a_leader_which_gets_each_once()
     // A write to the topic fails only after 30 s.
     timeout(Duration::from_secs(20), passing).await.unwrap();
     stage.start(holder).await;
-    relay.reaches((0, 0, 0)).await;
-    away.reaches((3, 0, 0)).await;
+    relay.reaches(0, 0, 0).await;
+    away.reaches(3, 0, 0).await;
     assert_eq!(away.consume(3).await, sent);
 }
 
@@ -167,7 +167,8 @@ async fn letters_pass_those_for_many_targets_whose_log_has_no_memory_left() {
 
 #[tokio::test]
 async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
-    let (disk, mut settings) = (SimulatedDisk::new(1), settings());
+    let disk = SimulatedDisk::new(1);
+    let mut settings = settings();
     settings.produce_bytes_in_flight_max = 32 << 10;
     let node = start_with(disk.mount(), settings).await.unwrap();
     let busy = TestQueue::declare(&node.queues, "busy", &[]).await;
@@ -183,7 +184,7 @@ async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
     });
     let forwarded = async {
         pass(&relay, "target", &body[0]).await;
-        target.reaches((1, 0, 0)).await;
+        target.reaches(1, 0, 0).await;
     };
     tokio::select! {
         _ = futures_util::future::join_all(publishers) => {}
@@ -203,7 +204,8 @@ async fn a_letter_that_waits_for_memory_does_not_overtake_one_that_is_refused_me
 }
 
 async fn refuse_first_letter_after(sync_millis: u64) {
-    let (disk, mut settings) = (SimulatedDisk::new(1), settings());
+    let disk = SimulatedDisk::new(1);
+    let mut settings = settings();
     settings.produce_bytes_in_flight_max = 32 << 10;
     let node = start_with(disk.mount(), settings).await.unwrap();
     let limited = [
@@ -278,7 +280,7 @@ async fn letters_whose_target_a_repair_has_lost_wait_with_a_warning() {
     pass(&lost, "any", "m").await;
     let is_it = |line: &String| line.contains("'lost'") && line.contains("no dead-letter target");
     eventually("it warns", async || warnings.lines.lock().iter().any(is_it)).await;
-    lost.reaches((0, 0, 1)).await;
+    lost.reaches(0, 0, 1).await;
     node.stop().await;
 }
 
@@ -290,10 +292,10 @@ async fn a_letter_that_is_too_large_for_a_stream_stays_alone() {
     let relay = relay(&node.queues, "relay", &[]).await;
     pass(&relay, "s", &"x".repeat(2 << 20)).await;
     pass(&relay, "s", "small").await;
-    stream.reaches((1, 0, 0)).await;
-    relay.reaches((0, 0, 1)).await;
+    stream.reaches(1, 0, 0).await;
+    relay.reaches(0, 0, 1).await;
     node.set("s", "max.message.bytes", "3000000").await;
-    stream.reaches((2, 0, 0)).await;
+    stream.reaches(2, 0, 0).await;
     node.stop().await;
 }
 
@@ -312,7 +314,7 @@ async fn a_letter_without_a_route_waits_if_that_is_asked_for_and_is_counted_othe
         pass(relay, "later", &relay.queue.path().name).await;
         pass(relay, "free", "passes").await;
         assert_eq!(free.consume(1).await, ["passes"]);
-        relay.reaches((0, 0, dead)).await;
+        relay.reaches(0, 0, dead).await;
         assert_eq!(relay.counts().await.dropped.to_string(), dropped);
     }
     let later = TestQueue::declare(&node.queues, "later", &[]).await;
@@ -396,7 +398,7 @@ async fn a_last_attempt_does_not_wait_for_the_backlog_of_another_partition() {
     let bad = queue.take(1, LeaseTerm::Session).await;
     queue.settle(&bad, Settlement::Fail(None)).await;
     queue.publish(&numbered("m", 1000)).await;
-    queue.reaches((1001, 0, 0)).await;
+    queue.reaches(1001, 0, 0).await;
     let mut worker = queue.subscribe_with(4, LeaseTerm::Timed(PATIENCE)).await;
     let mut before = 0;
     loop {
@@ -432,7 +434,8 @@ async fn a_letter_that_a_policymaker_has_routed_reaches_no_topic_once_that_polic
         Ok(())
     );
     let routed_by = set(kept).await;
-    let (vhost, name) = ("/".into(), "p".into());
+    let vhost = "/".into();
+    let name = "p".into();
     queues
         .change_topology(TopologyChange::DeletePolicy { vhost, name })
         .await

@@ -20,7 +20,7 @@ async fn messages_arrive_once_and_in_order_also_when_read_one_by_one() {
     }
     received.extend(queue.consume(sent.len() - 20).await);
     assert!(received == sent);
-    queue.reaches((0, 0, 0)).await;
+    queue.reaches(0, 0, 0).await;
     let stats: Vec<_> = node.queues.queue_stats().collect();
     assert_eq!(stats[0].counts.accepted_total, 20_000);
     node.stop().await;
@@ -45,7 +45,7 @@ async fn a_restart_keeps_confirmed_messages_and_returns_held_ones() {
         again.identity.start_counter = 2;
         let node = start_with(disk.mount(), again).await.unwrap();
         let queue = queue.at(&node.queues).await;
-        queue.reaches((8, 0, 0)).await;
+        queue.reaches(8, 0, 0).await;
         let deliveries = queue.take(8, LeaseTerm::Session).await;
         assert_eq!(bodies(&deliveries), sent[2..]);
         assert!(deliveries[..3].iter().all(|it| it.is_redelivered));
@@ -84,7 +84,7 @@ async fn expired_messages_are_forwarded_in_order_and_wait_for_a_full_target() {
     let stuck = TestQueue::declare(&node.queues, "stuck", &expiring("target")).await;
     let sent = numbered("m", 5);
     stuck.publish(&sent).await;
-    stuck.reaches((0, 0, 2)).await;
+    stuck.reaches(0, 0, 2).await;
     // Some of these share a log with the stuck queue.
     for name in numbered("other", 4) {
         let other = TestQueue::declare(&node.queues, &name, &expiring("free")).await;
@@ -92,8 +92,8 @@ async fn expired_messages_are_forwarded_in_order_and_wait_for_a_full_target() {
         assert_eq!(free.consume(5).await, sent);
     }
     assert_eq!(target.consume(5).await, sent);
-    stuck.reaches((0, 0, 0)).await;
-    target.reaches((0, 0, 0)).await;
+    stuck.reaches(0, 0, 0).await;
+    target.reaches(0, 0, 0).await;
     node.stop().await;
 }
 
@@ -105,7 +105,7 @@ async fn a_dropped_subscription_returns_what_it_has_not_read() {
     let mut subscription = queue.subscribe(10).await;
     let read = receive(&mut subscription, 1).await;
     drop(subscription);
-    queue.reaches((9, 1, 0)).await;
+    queue.reaches(9, 1, 0).await;
     let rest = queue.take(10, LeaseTerm::Session).await;
     assert!(rest.iter().all(|it| !it.is_redelivered));
     queue.settle(&read, Settlement::Accept).await;
@@ -203,7 +203,8 @@ async fn a_lingering_acknowledgement_shares_the_entry_of_the_next_take_or_goes_a
         logs.map(|it| it.partition.group.log().ends().end_index.get())
             .sum()
     };
-    let (before, mut last) = (entries(), None);
+    let before = entries();
+    let mut last = None;
     for _ in 0..100 {
         let lease = queue.take(1, LeaseTerm::Session).await[0].lease;
         last = Some(node.queues.accept_lingering(&queue.queue, lease));
@@ -217,6 +218,6 @@ async fn a_lingering_acknowledgement_shares_the_entry_of_the_next_take_or_goes_a
     );
     // On a busy machine some takes come too late.
     assert!(entries() - before < 180);
-    queue.reaches((0, 0, 0)).await;
+    queue.reaches(0, 0, 0).await;
     node.stop().await;
 }

@@ -64,7 +64,7 @@ async fn a_restart_after_an_hour_keeps_the_queues_and_they_expire_later() {
         assert_eq!(queue.counts().await.consumers, 0);
     }
     let timed = timed.at(&node.queues).await;
-    timed.reaches((0, 0, 0)).await;
+    timed.reaches(0, 0, 0).await;
     assert_eq!(timed.counts().await.dropped.to_string(), "2 expired");
     node.broker.shutdown(Instant::now() + PATIENCE).await;
 }

@@ -12,7 +12,8 @@ impl TestQueue {
     pub(crate) async fn peek(&self, state: LivingState) -> Vec<String> {
         let mut readings = Vec::new();
         for (count, bytes_max) in [(1, 1 << 20), (3, 1 << 20), (1_000, 1), (1_000, 1 << 20)] {
-            let (mut all, mut from) = (Vec::new(), None);
+            let mut all = Vec::new();
+            let mut from = None;
             loop {
                 let page = self
                     .queues

@@ -87,7 +87,8 @@ async fn an_unused_queue_with_dead_letters_is_deleted_once_their_target_is_remov
     .await;
     let is_listed = || queues.topology(|known| known.queue("/", "q").is_ok());
     assert!(is_listed());
-    let (vhost, name) = ("/".into(), "p".into());
+    let vhost = "/".into();
+    let name = "p".into();
     let remove = TopologyChange::DeletePolicy { vhost, name };
     queues.change_topology(remove).await.unwrap();
     eventually("the queue is deleted", async || !is_listed()).await;
@@ -127,7 +128,8 @@ async fn an_auto_delete_queue_outlasts_its_consumer_until_a_full_target_has_its_
     // One of them shares its log, where a transaction is a single round.
     for name in ["a", "b", "c", "d"] {
         let input = TestQueue::declare(&node.queues, name, &[]).await;
-        let (output, settles) = ([result_for(&queue, 1)], vec![hold_one(&input).await]);
+        let output = [result_for(&queue, 1)];
+        let settles = vec![hold_one(&input).await];
         let committed = node.queues.commit_queue_transaction(&output, settles);
         assert!(matches!(committed.await, Err(QueueError::Deleted { .. })));
         assert_eq!(input.counts().await.held, 1);

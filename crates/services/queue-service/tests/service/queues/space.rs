@@ -54,7 +54,7 @@ async fn a_full_disk_refuses_messages_but_lets_consumers_finish() {
     };
     assert!(matches!(refused, QueueError::NoSpace { .. }), "{refused}");
     assert_eq!(queue.consume(stored).await.len(), stored);
-    queue.reaches((0, 0, 0)).await;
+    queue.reaches(0, 0, 0).await;
     eventually("the dead segment makes room", async || {
         queue.send(&body).await.wait().await.is_ok()
     })

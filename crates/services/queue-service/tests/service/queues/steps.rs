@@ -32,9 +32,9 @@ async fn all_of_a_large_change_is_done() {
     let queue = TestQueue::declare(&node.queues, "q", &keeping).await;
     scatter(&queue, 112_000).await;
     limit(&queue, 100_100).await;
-    queue.reaches((100_100, 0, 11_900)).await;
+    queue.reaches(100_100, 0, 11_900).await;
     limit(&queue, 10).await;
-    queue.reaches((10, 0, 111_990)).await;
+    queue.reaches(10, 0, 111_990).await;
     node.stop().await;
 }
 
@@ -63,7 +63,7 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
     let before = commands();
     let every_other: Vec<_> = held.iter().step_by(2).cloned().collect();
     queue.settle(&every_other, Settlement::Reject).await;
-    queue.reaches((0, 22_500, 22_500)).await;
+    queue.reaches(0, 22_500, 22_500).await;
     let after_reject = commands();
     assert!(after_reject > before);
     assert_eq!(
@@ -74,7 +74,7 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
             .messages,
         22_500
     );
-    queue.reaches((22_500, 22_500, 0)).await;
+    queue.reaches(22_500, 22_500, 0).await;
     eventually("five pieces", async || commands() >= after_reject + 5).await;
     let leases: Vec<_> = held.iter().map(|delivery| delivery.lease).collect();
     let accepted = node

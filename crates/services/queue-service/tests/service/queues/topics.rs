@@ -26,7 +26,8 @@ fn compressed(values: &[String]) -> Batch {
 /// Reads this many bodies, one by one.
 async fn read(stream: &TestQueue, start: StreamStart, count: usize) -> Vec<String> {
     let cursor = stream.queues.read_stream(&stream.queue, start).await;
-    let (mut cursor, mut bodies) = (cursor.unwrap(), Vec::new());
+    let mut cursor = cursor.unwrap();
+    let mut bodies = Vec::new();
     for _ in 0..count {
         let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
         bodies.push(text(&records.unwrap()[0].1));
@@ -108,7 +109,7 @@ async fn windows_and_streams_pass_the_records_that_compaction_has_removed() {
     compact(&node.broker, topic, 1).await;
     assert_eq!(read(&stream, StreamStart::Last, 1).await, ["3"]);
     assert_eq!(window.consume(3).await, ["1", "2", "3"]);
-    window.reaches((0, 0, 0)).await;
+    window.reaches(0, 0, 0).await;
     assert_eq!(read(&stream, StreamStart::First, 3).await, ["1", "2", "3"]);
     node.stop().await;
 }
@@ -132,7 +133,7 @@ async fn markers_and_aborted_records_alone_are_no_backlog() {
         producer.end(&brokers, Abort).await;
     }
     node.produce("t", batch(&["plain"])).await.unwrap();
-    window.reaches((41, 0, 0)).await;
+    window.reaches(41, 0, 0).await;
     assert_eq!(window.consume(1).await, ["plain"]);
     node.stop().await;
 }
@@ -169,10 +170,10 @@ async fn the_age_of_a_consumed_record_does_not_stand_in_for_a_later_one() {
         .await;
         window.consume(1).await;
         if is_seen_empty {
-            window.reaches((0, 0, 0)).await;
+            window.reaches(0, 0, 0).await;
         } else {
             node.produce("t", batch(&["near"])).await.unwrap();
-            window.reaches((1, 0, 0)).await;
+            window.reaches(1, 0, 0).await;
             window.consume(1).await;
         }
         write_after_gap(START).await;
@@ -208,7 +209,7 @@ async fn aborted_records_are_a_backlog_only_for_a_share_group_that_reads_them() 
     let mut producer = TransactionalProducer::start(&brokers, "payer").await;
     producer.send(&brokers, "t", &["aborted"]).await;
     producer.end(&brokers, Abort).await;
-    window.reaches((2, 0, 0)).await;
+    window.reaches(2, 0, 0).await;
     let change = TopologyChange::SetShareGroupConfigs {
         group: "g".into(),
         set: [("share.isolation.level".into(), "read_committed".into())].into(),
@@ -234,10 +235,10 @@ async fn aborted_records_whose_leases_end_unread_are_no_dead_letters() {
     let mut producer = TransactionalProducer::start(&brokers, "payer").await;
     producer.send(&brokers, "t", &["aborted"]).await;
     producer.end(&brokers, Abort).await;
-    window.reaches((3, 0, 0)).await;
+    window.reaches(3, 0, 0).await;
     let mut stalled = window.subscribe_with(3, super::SHORT_LEASE).await;
     stalled.next(1, 1).await.unwrap();
-    window.reaches((0, 0, 3)).await;
+    window.reaches(0, 0, 3).await;
     let dead = node
         .queues
         .dead_letters(&window.queue, None, 10, 1 << 20)
@@ -246,7 +247,7 @@ async fn aborted_records_whose_leases_end_unread_are_no_dead_letters() {
         Vec::from_iter(dead.unwrap().iter().map(|it| text(&it.record))),
         ["plain"]
     );
-    window.reaches((0, 0, 1)).await;
+    window.reaches(0, 0, 1).await;
     drop(stalled);
     node.stop().await;
 }
@@ -341,7 +342,8 @@ async fn idle_cursors_keep_a_bounded_read_ahead_and_stop_no_other() {
     let stream = TestQueue::declare(&node.queues, "s", &kind).await;
     let sent = numbered(&"x".repeat(RECORD_BYTES), 100);
     stream.publish(&sent).await;
-    let (mut cursors, mut buffered) = (Vec::new(), 0);
+    let mut cursors = Vec::new();
+    let mut buffered = 0;
     for _ in 0..300 {
         let cursor = node.queues.read_stream(&stream.queue, StreamStart::First);
         let mut cursor = cursor.await.unwrap();

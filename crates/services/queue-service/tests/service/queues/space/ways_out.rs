@@ -164,10 +164,8 @@ async fn case(disks: Disks, filling: Filling, way: WayOut) {
     println!("{disks:?}, {filling:?}, {way:?}");
     let (Free(free) | Exhausted(free)) = disks;
     let mut stage = Stage::of(free.len() as u32).await;
-    let (small, large) = (
-        Objects::create(&stage, "small").await,
-        Objects::create(&stage, "large").await,
-    );
+    let small = Objects::create(&stage, "small").await;
+    let large = Objects::create(&stage, "large").await;
     small.queue.publish(&numbered("m", 3)).await;
     stage.produce_values(small.topic, numbered("v", 3)).await;
     commit(&stage, "small0", 0).await.unwrap();
@@ -204,7 +202,8 @@ async fn case(disks: Disks, filling: Filling, way: WayOut) {
     }
     stage.start_all(&all).await;
     stage.all_ready().await;
-    let (small, mut large) = (small.again(&stage).await, large.again(&stage).await);
+    let small = small.again(&stage).await;
+    let mut large = large.again(&stage).await;
     for passing in WAYS_OUT {
         small.take(&stage, passing, 3).await;
     }
@@ -219,7 +218,7 @@ async fn case(disks: Disks, filling: Filling, way: WayOut) {
             large.dying.settle(&held, Settlement::Reject).await;
             left -= held.len();
         }
-        large.dying.reaches((0, 0, 0)).await;
+        large.dying.reaches(0, 0, 0).await;
         // At least once: leaderships move after the restart. `Consume` counts the different ones.
         let forwarded = large.queue.counts().await.ready;
         println!("{forwarded} copies of {count} dead letters");
@@ -283,8 +282,11 @@ impl Objects {
         let mut refusals = 0;
         // The first refusal may count bytes twice that are on their way to a follower.
         while refusals < 3 {
-            let (tried, taken) = match filling {
-                Records => (1, self.produce(stage).await),
+            let FillStep { tried, taken } = match filling {
+                Records => FillStep {
+                    tried: 1,
+                    taken: self.produce(stage).await,
+                },
                 Messages(bytes) => publish(&self.queue, bytes).await,
                 DeadLetters(bytes) => publish(&self.dying, bytes).await,
                 Offsets => {
@@ -295,7 +297,10 @@ impl Objects {
                         assert!(refusal.contains("bytes of disk"), "{refusal}");
                     }
                     refusals += usize::from(results.iter().any(Result::is_err));
-                    (20, 20)
+                    FillStep {
+                        tried: 20,
+                        taken: 20,
+                    }
                 }
             };
             stored += taken;
@@ -321,7 +326,8 @@ impl Objects {
 
     /// `count` is that of the messages or groups.
     async fn take(&self, stage: &Stage, way: WayOut, count: usize) {
-        let (topic, queue) = (name(self.topic), &self.queue);
+        let topic = name(self.topic);
+        let queue = &self.queue;
         match way {
             Consume => {
                 let ready = queue.counts().await.ready;
@@ -377,8 +383,14 @@ impl Objects {
     }
 }
 
-/// Publishes about 100 kB of different bodies. Returns how many messages were sent, and how many stored.
-async fn publish(queue: &TestQueue, bytes: usize) -> (usize, usize) {
+/// How many writes one step of filling has tried, and how many of them the brokers have taken.
+struct FillStep {
+    tried: usize,
+    taken: usize,
+}
+
+/// Publishes about 100 kB of different bodies.
+async fn publish(queue: &TestQueue, bytes: usize) -> FillStep {
     static SENT: AtomicUsize = AtomicUsize::new(0);
     let count = 100_000_usize.div_ceil(bytes + 400);
     let mut publishes = Vec::new();
@@ -394,7 +406,10 @@ async fn publish(queue: &TestQueue, bytes: usize) -> (usize, usize) {
             Err(error) => assert!(matches!(error, QueueError::NoSpace { .. }), "{error}"),
         }
     }
-    (count, stored)
+    FillStep {
+        tried: count,
+        taken: stored,
+    }
 }
 
 /// Commits at the group's coordinator, an offset of topic `large` with this much metadata.
