@@ -26,9 +26,9 @@ mod ends;
 mod error;
 mod rebuild;
 mod resync;
-mod runs;
 mod serve;
 mod snapshot;
+mod spans;
 mod survey;
 mod tolerant_file;
 

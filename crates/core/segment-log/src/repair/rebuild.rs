@@ -10,7 +10,7 @@ use model::LogIndex;
 use model::batch::{Batch, BatchHeader};
 
 use super::error::{FillError, RepairError};
-use super::runs::{RunSearch, ValidRun};
+use super::spans::{RunSearch, ValidRun};
 use super::survey::{DamagedSegment, SegmentCondition, SurveyedSegment, io_error};
 use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};

@@ -5,7 +5,7 @@ use std::io;
 use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{LogIndex, Offset};
 
-use super::runs::{RunSearch, RunStart, RunStop};
+use super::spans::{RunSearch, RunStart, RunStop};
 use crate::segment::IndexEntry;
 use crate::segment::scan::ScanBuffer;
 

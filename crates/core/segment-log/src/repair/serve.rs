@@ -8,7 +8,7 @@ use model::batch::Batch;
 
 use super::LogRepair;
 use super::error::RepairError;
-use super::runs::RunSearch;
+use super::spans::RunSearch;
 use super::survey::{SegmentCondition, SurveyedSegment, io_error};
 use super::tolerant_file::TolerantFile;
 use crate::segment::file::read_index;

@@ -10,7 +10,7 @@ use model::LogIndex;
 
 use super::error::RepairError;
 use super::rebuild::RebuiltFile;
-use super::runs::{FirstDamage, FoundRuns, RunSearch, ValidRun};
+use super::spans::{FirstDamage, FoundRuns, RunSearch, ValidRun};
 use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
 use crate::disk::DiskFile;

@@ -9,7 +9,7 @@ use super::{COPY_BYTES, CopyOutcome, RebuildContext, RebuiltFile, SUFFIX};
 use crate::disk::durable::remove_if_there;
 use crate::repair::ends::remove_durably;
 use crate::repair::error::{FillError, RepairError};
-use crate::repair::runs::ValidRun;
+use crate::repair::spans::ValidRun;
 use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
 use crate::repair::tolerant_file::TolerantFile;
 use crate::segment::file::write_index;
