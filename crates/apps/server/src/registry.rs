@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use registry::{RegistryApi, RegistryApiSettings, SchemaRegistry};
+use registry::SchemaRegistry;
+use registry_api::{RegistryApi, RegistryApiSettings};
 use tls::BrokerTls;
 
 use crate::listen::BoundListener;

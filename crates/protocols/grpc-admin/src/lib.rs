@@ -6,6 +6,8 @@
 //!   ├─ topic      topics, partitions, deleting records
 //!   ├─ cluster    the cluster, its brokers, where partitions are
 //!   ├─ monitor    sizes, rates, lag and findings, from every broker's samples
+//!   ├─ schema     the schema registry; decoding and encoding records
+//!   ├─ transform  transforms
 //!   └─ security   users, tokens, rules, quotas, the report
 //! ```
 
@@ -17,8 +19,10 @@ pub mod fuzzing;
 mod health;
 mod monitor;
 mod routes;
+mod schema;
 mod security;
 mod topic;
+mod transform;
 
 pub use health::{LIVENESS, SERVICES, STARTUP, set_serving, set_started};
 pub use monitor::{GroupLag, GrpcMonitor};

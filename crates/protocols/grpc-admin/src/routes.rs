@@ -5,7 +5,6 @@ use std::sync::Arc;
 use boxed::boxed;
 use grpc_api::{GrpcApiSettings, GuardedRoutes, StreamStopper, limited};
 use model::Clock;
-use registry::SchemaService;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::monitor_server::MonitorServer;
@@ -16,14 +15,16 @@ use rpc::v1::transform_server::TransformServer;
 use tonic::service::Routes;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::{Builder, Error as ReflectionError};
-use transforms::{TransformRpcService, TransformService};
+use transforms::TransformService;
 
 use crate::cluster::ClusterService;
 use crate::exchange::ExchangeService;
 use crate::health::set_serving;
 use crate::monitor::{GrpcMonitor, MonitorService};
+use crate::schema::SchemaService;
 use crate::security::SecurityService;
 use crate::topic::TopicService;
+use crate::transform::TransformRpcService;
 
 /// Everything that the gRPC port serves.
 pub struct GrpcApi {

@@ -8,7 +8,7 @@
 macro_rules! served {
     (
         impl $Api:ident for $Service:ident by $call:ident { $($others:tt)* }
-        $($name:literal $rpc:ident($Request:ident) -> $Response:ident => $($method:ident).+ $(($deadline:ident))?;)*
+        $($name:literal $rpc:ident($Request:ident) -> $Response:ident => $method:ident $(($deadline:ident))?;)*
     ) => {
         impl $Service {
             #[allow(dead_code, reason = "not every service has metrics from the start")]
@@ -28,7 +28,7 @@ macro_rules! served {
                 let deadline = $crate::deadline::Deadline::of(request.metadata());
                 let caller = $crate::access::GrpcCaller::of(&request)?;
                 $(let $deadline = deadline;)?
-                let work = self.$($method).+(&caller, request.into_inner() $(, $deadline)?);
+                let work = self.$method(&caller, request.into_inner() $(, $deadline)?);
                 $crate::meters::Meter::of($name).$call(&self.broker, deadline.or_fail(work)).await
             })*
         }

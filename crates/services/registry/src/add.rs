@@ -5,6 +5,7 @@
 mod derived;
 mod import;
 mod inlined;
+mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,29 +26,34 @@ use crate::lookup::{FoundVersion, REFERENCES_MAX, too_many_references};
 use crate::records::{StoredSchema, SubjectVersion, VersionReference};
 use crate::settings::{CompatibilityLevel, SubjectMode};
 use crate::{CatalogChange, CatalogState, SchemaRegistry, of_worker, rights};
+pub use sent::SentSchema;
 
 const SCHEMA_BYTES_MAX: usize = 1 << 20;
-/// The size of metadata, and of a rule set. They are parsed in this process.
-pub(crate) const CONTRACT_BYTES_MAX: usize = 64 << 10;
+/// The largest size of a schema's metadata, and of its rule set. Both are parsed in this process.
+pub const CONTRACT_BYTES_MAX: usize = 64 << 10;
 const SUBJECT_BYTES_MAX: usize = 512;
-/// Clients hold ids and versions in signed integers.
-pub(crate) const NUMBER_MAX: u32 = i32::MAX as u32;
+/// The highest id or version number, since clients hold them in signed integers.
+pub const NUMBER_MAX: u32 = i32::MAX as u32;
 
-/// A schema as a client sends it.
+/// A schema that a client wants to add or to find, with the options of its request.
 #[derive(Default)]
-pub(crate) struct SchemaDraft {
+pub struct SchemaDraft {
     /// Without its digests, unless it is imported with a GUID or comes from another subject.
     pub(crate) schema: StoredSchema,
-    pub(crate) normalizes: bool,
-    /// Imports it.
-    pub(crate) id: Option<u32>,
-    pub(crate) number: Option<u32>,
-    pub(crate) is_deleted: bool,
+    /// Whether it is stored in its normalized form.
+    pub normalizes: bool,
+    /// If set, the schema is imported with this id.
+    pub id: Option<u32>,
+    /// The number that its version must have.
+    pub number: Option<u32>,
+    /// Whether its version is imported as softly deleted.
+    pub is_deleted: bool,
     /// Whether an import needs no mode.
-    pub(crate) is_forced: bool,
-    pub(crate) is_dry_run: bool,
+    pub is_forced: bool,
+    /// Whether it is only checked.
+    pub is_dry_run: bool,
     /// Set if it is imported from a registry that is still in use, which keeps the ids below this one.
-    pub(crate) first_own_id: Option<u32>,
+    pub first_own_id: Option<u32>,
     /// The subject that a transform takes it from.
     pub(crate) origin: Option<String>,
     /// If a transform has derived it, the order of the schemas that follow from the source's versions, by content.
@@ -78,8 +84,9 @@ impl SchemaRegistry {
         self.commit(caller, subject, &draft).await.map(drop)
     }
 
-    /// Also returns whether the version is new.
-    pub(crate) async fn add(
+    /// Adds a schema to a subject, unless the subject has it. Returns its version, and whether that is new.
+    #[boxed]
+    pub async fn add(
         &self,
         caller: &Caller,
         subject: &str,
@@ -414,57 +421,6 @@ fn with_same_text(
             == (wanted.kind, &wanted.text, &wanted.references)
     });
     Some(same.max_by_key(|it| it.number)?.schema)
-}
-
-/// Empty means none yet.
-pub(crate) fn guid_of(text: &str) -> RegistryResult<Uuid> {
-    match text {
-        "" => Ok(Uuid::nil()),
-        _ => text.parse().map_err(invalid_schema),
-    }
-}
-
-/// Empty means Avro.
-pub(crate) fn kind_named(name: &str) -> RegistryResult<SchemaKind> {
-    let kind = SchemaKind::ALL
-        .into_iter()
-        .find(|kind| kind.as_str().eq_ignore_ascii_case(name))
-        .or(name.is_empty().then_some(SchemaKind::Avro));
-    kind.ok_or_else(|| {
-        invalid_schema(format!(
-            "`{name:.20}` is no type of schema; use AVRO, PROTOBUF or JSON"
-        ))
-    })
-}
-
-/// Metadata or rules in their stored form: with sorted keys, and without the nulls that only some clients send.
-pub(crate) fn contract_text(text: &str) -> RegistryResult<Option<String>> {
-    fn prune(value: &mut Value) {
-        value.as_array_mut().into_iter().flatten().for_each(prune);
-        value.as_object_mut().into_iter().for_each(|fields| {
-            fields.retain(|_, it| {
-                prune(it);
-                !it.is_null()
-            })
-        });
-    }
-    let mut value = match text.len() {
-        0 => Value::Null,
-        1..=CONTRACT_BYTES_MAX => serde_json::from_str(text).map_err(invalid_schema)?,
-        _ => {
-            return Err(invalid_schema(format!(
-                "its metadata or rule set exceeds {CONTRACT_BYTES_MAX} bytes"
-            )));
-        }
-    };
-    prune(&mut value);
-    match value {
-        Value::Null => Ok(None),
-        Value::Object(_) => Ok(Some(value.to_string())),
-        _ => Err(invalid_schema(
-            "its metadata and its rule set must be JSON objects",
-        )),
-    }
 }
 
 pub(crate) fn check_subject(subject: &str) -> RegistryResult<()> {

@@ -1,14 +1,26 @@
 //! Checks a new schema against a subject's versions.
 
+use boxed::boxed;
 use broker::Caller;
 use rpc::Reason;
 use workers::WorkerError;
 
-use crate::error::RegistryResult;
+use crate::error::{RegistryResult, no_version};
 use crate::lookup::FoundVersion;
 use crate::records::StoredSchema;
 use crate::settings::CompatibilityLevel::{self, *};
-use crate::{CatalogState, SchemaRegistry, of_worker};
+use crate::{CatalogState, SchemaDraft, SchemaRegistry, of_worker};
+
+/// The versions of a subject that a draft is compared with.
+#[derive(Clone, Copy, Debug)]
+pub enum ComparedVersions {
+    /// The versions that the subject's compatibility level names.
+    OfLevel,
+    /// Only the latest version.
+    Latest,
+    /// Only the version with this number.
+    Number(u32),
+}
 
 impl CatalogState {
     /// The versions that a new one must be compatible with, latest first.
@@ -36,6 +48,35 @@ impl CompatibilityLevel {
 }
 
 impl SchemaRegistry {
+    /// The incompatibilities of a draft with a subject's versions. Check first that the caller may read the subject.
+    #[boxed]
+    pub async fn compare_draft(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        mut draft: SchemaDraft,
+        compared: ComparedVersions,
+    ) -> RegistryResult<Vec<String>> {
+        draft.id = Option::None;
+        self.complete(caller, subject, &mut draft).await?;
+        let (versions, level) = {
+            let state = self.catalog.state();
+            let versions = match compared {
+                ComparedVersions::OfLevel => state.binding_versions(subject),
+                ComparedVersions::Latest => {
+                    Vec::from_iter(state.versions(subject, false).next_back())
+                }
+                ComparedVersions::Number(number) => {
+                    let found = state.version(subject, Some(number), false);
+                    vec![found.map_err(|_| no_version(number))?]
+                }
+            };
+            (versions, state.level_of(subject))
+        };
+        self.incompatibilities(caller, &draft.schema, &versions, level)
+            .await
+    }
+
     /// The incompatibilities with the first version that has any. Each names the field and the rule.
     pub(crate) async fn incompatibilities(
         &self,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use boxed::boxed;
 use broker::Caller;
 use model::access::Operation;
 
@@ -13,16 +14,19 @@ use crate::lookup::FoundVersion;
 use crate::records::SubjectVersion;
 use crate::{CatalogChange, CatalogState, SchemaRegistry, rights};
 
+/// The versions of a subject that a deletion concerns.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum DeletedVersions {
+pub enum DeletedVersions {
+    /// Every version.
     All,
-    /// `None` is the latest.
+    /// The version with this number, or else the latest.
     One(Option<u32>),
 }
 
 impl SchemaRegistry {
-    /// Returns the versions' numbers.
-    pub(crate) async fn delete(
+    /// Deletes versions of a subject, and returns their numbers.
+    #[boxed]
+    pub async fn delete(
         &self,
         caller: &Caller,
         subject: &str,

@@ -5,14 +5,16 @@ use std::fmt::Display;
 use rpc::{Reason, v1};
 use workers::WorkerError;
 
-pub(crate) type RegistryResult<T> = Result<T, v1::Error>;
+/// The result of one of the registry's operations.
+pub type RegistryResult<T> = Result<T, v1::Error>;
 
 /// The entry of an error's metadata that holds Confluent's `error_code`.
-pub(crate) const CODE: &str = "registry_code";
+pub const CODE: &str = "registry_code";
 
-/// The first three digits are the HTTP status.
+/// Confluent's error codes. The first three digits are the HTTP status.
+#[allow(missing_docs)]
 #[derive(Clone, Copy)]
-pub(crate) enum RegistryFault {
+pub enum RegistryFault {
     NoSubject = 40401,
     NoVersion = 40402,
     NoSchema = 40403,
@@ -35,7 +37,8 @@ pub(crate) enum RegistryFault {
 }
 
 impl RegistryFault {
-    pub(crate) fn said(self, message: impl Into<String>) -> v1::Error {
+    /// An error with this code and message.
+    pub fn said(self, message: impl Into<String>) -> v1::Error {
         use RegistryFault::*;
         let reason = match self {
             NoSubject | NoVersion | NoSchema | SubjectDeleted | VersionDeleted | NoLevel
@@ -53,7 +56,8 @@ impl RegistryFault {
     }
 }
 
-pub(crate) fn no_subject(subject: &str) -> v1::Error {
+/// The error for an unknown subject.
+pub fn no_subject(subject: &str) -> v1::Error {
     RegistryFault::NoSubject.said(format!("Subject '{subject}' not found."))
 }
 
@@ -61,7 +65,8 @@ pub(crate) fn no_version(number: u32) -> v1::Error {
     RegistryFault::NoVersion.said(format!("Version {number} not found."))
 }
 
-pub(crate) fn no_schema() -> v1::Error {
+/// The error for an unknown schema.
+pub fn no_schema() -> v1::Error {
     RegistryFault::NoSchema.said("Schema not found")
 }
 

@@ -12,24 +12,29 @@ use uuid::Uuid;
 
 use crate::error::{RegistryResult, invalid_schema, no_schema, no_subject, no_version};
 use crate::records::{StoredSchema, VersionReference};
-use crate::{CatalogState, SchemaRegistry, rights};
+use crate::{CatalogState, SchemaDraft, SchemaRegistry, rights};
 
-pub(crate) const REFERENCES_MAX: usize = 100;
+/// The most references of a schema, counting those of the schemas that it names.
+pub const REFERENCES_MAX: usize = 100;
 /// The size of a schema's references together.
 const REFERENCES_BYTES_MAX: usize = 4 << 20;
 
 /// A schema under a subject.
 #[derive(Clone)]
-pub(crate) struct FoundVersion {
-    pub(crate) number: u32,
-    pub(crate) id: u32,
-    pub(crate) is_deleted: bool,
-    pub(crate) schema: Arc<StoredSchema>,
+pub struct FoundVersion {
+    /// The version's number in its subject.
+    pub number: u32,
+    /// The schema's id, which is the same in all subjects.
+    pub id: u32,
+    /// Whether the version is deleted softly.
+    pub is_deleted: bool,
+    /// The schema itself.
+    pub schema: Arc<StoredSchema>,
 }
 
 impl CatalogState {
-    /// Ascending.
-    pub(crate) fn versions<'a>(
+    /// A subject's versions, in ascending order.
+    pub fn versions<'a>(
         &'a self,
         subject: &str,
         with_deleted: bool,
@@ -80,8 +85,8 @@ impl CatalogState {
         Ok(self.schemas.get(&id).ok_or_else(no_schema)?.0.clone())
     }
 
-    /// An import can give several ids the same GUID.
-    pub(crate) fn ids_of(&self, tag: SchemaTag) -> Vec<u32> {
+    /// The ids of the schemas with this tag. An import can give several ids the same GUID.
+    pub fn ids_of(&self, tag: SchemaTag) -> Vec<u32> {
         match tag {
             SchemaTag::Id(id) => Vec::from_iter(self.schemas.contains_key(&id).then_some(id)),
             SchemaTag::Guid(guid) => self
@@ -92,8 +97,8 @@ impl CatalogState {
         }
     }
 
-    /// The names from `first` on that have this prefix.
-    pub(crate) fn subjects_from<'a>(
+    /// The subjects from `first` on that have this prefix.
+    pub fn subjects_from<'a>(
         &'a self,
         prefix: &'a str,
         first: &str,
@@ -171,8 +176,9 @@ impl SchemaRegistry {
         Ok(self.find_version(caller, subject, None, false).await?.id)
     }
 
-    /// A known schema needs no quorum.
-    pub(crate) async fn find_schema(
+    /// A schema that the caller may read, with its id. A known schema needs no quorum.
+    #[boxed]
+    pub async fn find_schema(
         &self,
         caller: &Caller,
         tag: SchemaTag,
@@ -191,8 +197,10 @@ impl SchemaRegistry {
         find()
     }
 
-    /// Nor does a version that a known schema names, which cannot change.
-    pub(crate) async fn find_version(
+    /// A version that the caller may read; without a number, the latest. A version that a known schema names cannot
+    /// change, and needs no quorum.
+    #[boxed]
+    pub async fn find_version(
         &self,
         caller: &Caller,
         subject: &str,
@@ -207,6 +215,41 @@ impl SchemaRegistry {
         let state = catalog.state();
         rights::check_version(caller, &state, subject, number)?;
         state.version(subject, number, with_deleted)
+    }
+
+    /// The subject's latest version that has the draft's schema. The draft's id and number are ignored.
+    #[boxed]
+    pub async fn look_up(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        mut draft: SchemaDraft,
+        with_deleted: bool,
+    ) -> RegistryResult<FoundVersion> {
+        draft.id = None;
+        draft.number = None;
+        self.find_version(caller, subject, None, with_deleted)
+            .await?;
+        self.complete(caller, subject, &mut draft).await?;
+        self.restore_references(caller, subject, &mut draft, with_deleted)
+            .await?;
+        let found = draft.find(&self.catalog.state(), subject, with_deleted);
+        found.ok_or_else(no_schema)
+    }
+
+    /// A copy of an Avro schema whose text has the definitions of its references inside.
+    #[boxed]
+    pub async fn with_references_inlined(
+        &self,
+        caller: &Caller,
+        schema: Arc<StoredSchema>,
+    ) -> RegistryResult<Arc<StoredSchema>> {
+        let tenant = caller.principal().to_string();
+        let inlined = self.inlined_text(&tenant, &schema).await?;
+        Ok(Arc::new(StoredSchema {
+            text: inlined.map_err(invalid_schema)?.into(),
+            ..Arc::unwrap_or_clone(schema)
+        }))
     }
 }
 

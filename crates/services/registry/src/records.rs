@@ -36,28 +36,35 @@ pub enum CatalogChange {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StoredSchema {
-    pub(crate) guid: Uuid,
+    /// Identifies the schema in a record's header, as its id does in a record's frame.
+    pub guid: Uuid,
     /// A digest of its format, its normalized text and its references.
     pub(crate) content: Uuid,
-    pub(crate) kind: SchemaKind,
-    pub(crate) text: Arc<str>,
+    /// Its format.
+    pub kind: SchemaKind,
+    /// Its text, as clients get it.
+    pub text: Arc<str>,
     /// Protobuf's descriptor, so that serving it needs no worker.
-    pub(crate) serialized: Option<String>,
-    pub(crate) references: Vec<VersionReference>,
-    /// JSON that only clients use.
-    pub(crate) metadata: Option<String>,
-    /// The same.
-    pub(crate) rule_set: Option<String>,
+    pub serialized: Option<String>,
+    /// The versions whose definitions it uses.
+    pub references: Vec<VersionReference>,
+    /// Its metadata: JSON that only clients use.
+    pub metadata: Option<String>,
+    /// Its rules: JSON that only clients use.
+    pub rule_set: Option<String>,
     /// Why an imported schema does not parse here.
-    pub(crate) unreadable: Option<String>,
+    pub unreadable: Option<String>,
 }
 
+/// A version whose definitions another schema uses.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct VersionReference {
-    pub(crate) name: String,
-    pub(crate) subject: String,
-    /// In a request, 0 means the latest.
-    pub(crate) version: u32,
+pub struct VersionReference {
+    /// The name by which the other schema imports it.
+    pub name: String,
+    /// The subject that has the version.
+    pub subject: String,
+    /// The version's number. In a request, 0 means the latest.
+    pub version: u32,
 }
 
 /// One version of a subject.

@@ -55,7 +55,8 @@ impl SchemaDirectory for ReadableSchemas {
     }
 }
 
-pub(crate) fn may(caller: &Caller, operation: Operation, subject: &str) -> bool {
+/// Whether the caller has this right on the subject. Unlike [`check`], it reports nothing.
+pub fn may(caller: &Caller, operation: Operation, subject: &str) -> bool {
     let own = format!("/subjects/{subject}");
     let own = Resource::topic(&own);
     let topic = topic_of(subject).map(Resource::topic);
@@ -68,8 +69,10 @@ pub(crate) fn may(caller: &Caller, operation: Operation, subject: &str) -> bool 
         && !caller.is_denied(operation, own)
 }
 
+/// Checks a right on a subject.
+///
 /// An open cluster reports no missing rule for a topic's subject, since it reports that for the topic.
-pub(crate) fn check(caller: &Caller, operation: Operation, subject: &str) -> RegistryResult<()> {
+pub fn check(caller: &Caller, operation: Operation, subject: &str) -> RegistryResult<()> {
     let own = format!("/subjects/{subject}");
     let checked = match may(caller, operation, subject) {
         true if topic_of(subject).is_some() || !caller.may(operation, Resource::topic(&own)) => {
@@ -84,8 +87,8 @@ pub(crate) fn check(caller: &Caller, operation: Operation, subject: &str) -> Reg
     checked.map_err(|refusal| denied(&refusal))
 }
 
-/// For what concerns all subjects.
-pub(crate) fn check_cluster(caller: &Caller) -> RegistryResult<()> {
+/// Checks the right to change what concerns all subjects.
+pub fn check_cluster(caller: &Caller) -> RegistryResult<()> {
     caller
         .check(Operation::Alter, Resource::CLUSTER)
         .map_err(|refusal| denied(&refusal))

@@ -10,7 +10,8 @@ use crate::outlines::SchemaOutlines;
 
 /// The schema registry as one broker serves it.
 pub struct SchemaRegistry {
-    pub(crate) broker: Arc<Broker>,
+    /// The broker that the registry runs in.
+    pub broker: Arc<Broker>,
     /// Schemas, and the definitions of transforms.
     pub catalog: Arc<Catalog>,
     /// For programs, and records that people look at. They have a low priority.

@@ -1,5 +1,6 @@
 //! A subject's compatibility level and mode, and their defaults.
 
+use boxed::boxed;
 use broker::Caller;
 use model::access::Operation;
 use serde::{Deserialize, Serialize};
@@ -10,22 +11,25 @@ use crate::error::{RegistryFault, RegistryResult};
 use crate::{CatalogChange, CatalogState, SchemaRegistry, rights};
 
 /// Stands for the defaults in place of a subject.
-pub(crate) const DEFAULTS: &str = "";
+pub const DEFAULTS: &str = "";
 
 /// What is set for one subject, or for all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SubjectSettings {
-    pub(crate) level: Option<CompatibilityLevel>,
+    /// The compatibility that a new version must have.
+    pub level: Option<CompatibilityLevel>,
     /// Whether a new schema is stored in its normalized form.
-    pub(crate) normalizes: Option<bool>,
-    pub(crate) mode: Option<SubjectMode>,
+    pub normalizes: Option<bool>,
+    /// Which changes are allowed.
+    pub mode: Option<SubjectMode>,
 }
 
 /// Backward: a new version reads what the latest has written. Forward: the reverse. Transitive: for all versions.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum CompatibilityLevel {
+pub enum CompatibilityLevel {
     None,
     #[default]
     Backward,
@@ -36,30 +40,36 @@ pub(crate) enum CompatibilityLevel {
     FullTransitive,
 }
 
+/// Which changes a subject allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum SubjectMode {
+pub enum SubjectMode {
+    /// It takes new schemas, and gives them their ids.
     #[default]
     ReadWrite,
+    /// It refuses changes.
     ReadOnly,
     /// It takes only schemas with their id.
     Import,
 }
 
 impl CompatibilityLevel {
-    pub(crate) fn parse(name: &str) -> RegistryResult<Self> {
+    /// Parses a level's name, in any case and with `-` or `_`.
+    pub fn parse(name: &str) -> RegistryResult<Self> {
         let message = "Invalid compatibility level. Valid values are none, backward, forward, full, backward_transitive, forward_transitive, and full_transitive";
         Self::deserialize(Value::from(name.to_uppercase().replace('-', "_")))
             .map_err(|_| RegistryFault::InvalidLevel.said(message))
     }
 
-    pub(crate) fn name(self) -> String {
+    /// Confluent's name of the level, such as `FULL_TRANSITIVE`.
+    pub fn name(self) -> String {
         json!(self).as_str().unwrap_or_default().to_owned()
     }
 }
 
 impl SubjectMode {
-    pub(crate) fn parse(name: &str) -> RegistryResult<Self> {
+    /// Parses a mode's name, in any case.
+    pub fn parse(name: &str) -> RegistryResult<Self> {
         let message = "Invalid mode. Valid values are READWRITE, READONLY and IMPORT.";
         Self::deserialize(Value::from(name.to_uppercase()))
             .map_err(|_| RegistryFault::InvalidMode.said(message))
@@ -67,11 +77,13 @@ impl SubjectMode {
 }
 
 impl CatalogState {
-    pub(crate) fn own_settings(&self, subject: &str) -> SubjectSettings {
+    /// What is set for this subject itself.
+    pub fn own_settings(&self, subject: &str) -> SubjectSettings {
         self.settings.get(subject).copied().unwrap_or_default()
     }
 
-    pub(crate) fn settings_in_force(&self, subject: &str) -> SubjectSettings {
+    /// The subject's own settings, completed by the defaults.
+    pub fn settings_in_force(&self, subject: &str) -> SubjectSettings {
         let (own, all) = (self.own_settings(subject), self.own_settings(DEFAULTS));
         SubjectSettings {
             level: own.level.or(all.level),
@@ -80,7 +92,8 @@ impl CatalogState {
         }
     }
 
-    pub(crate) fn level_of(&self, subject: &str) -> CompatibilityLevel {
+    /// The compatibility level that applies to the subject.
+    pub fn level_of(&self, subject: &str) -> CompatibilityLevel {
         self.settings_in_force(subject).level.unwrap_or_default()
     }
 
@@ -99,8 +112,9 @@ type SettingsEdit<'a> =
     dyn Fn(&mut SubjectSettings, &CatalogState) -> RegistryResult<()> + Sync + 'a;
 
 impl SchemaRegistry {
-    /// Returns the earlier settings.
-    pub(crate) async fn configure(
+    /// Changes a subject's settings, or the [`DEFAULTS`], and returns the earlier ones. `edit` may run several times.
+    #[boxed]
+    pub async fn configure(
         &self,
         caller: &Caller,
         subject: &str,

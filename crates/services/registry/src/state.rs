@@ -37,7 +37,8 @@ pub struct CatalogState {
     pub(crate) schemas: BTreeMap<u32, (Arc<StoredSchema>, Offset)>,
     pub(crate) subjects: BTreeMap<String, BTreeMap<u32, SubjectVersion>>,
     pub(crate) settings: BTreeMap<String, SubjectSettings>,
-    pub(crate) next_id: u32,
+    /// The id that the next new schema gets, or 0 before the first.
+    pub next_id: u32,
     /// The ids by their content and by their GUID.
     digests: BTreeSet<(Uuid, u32)>,
     /// The ids by a hash of their text.
@@ -222,7 +223,7 @@ impl CatalogState {
     }
 
     /// The versions that have this schema: subject, number, and whether it is deleted.
-    pub(crate) fn uses_of(&self, id: u32) -> impl Iterator<Item = (&str, u32, bool)> {
+    pub fn uses_of(&self, id: u32) -> impl Iterator<Item = (&str, u32, bool)> {
         self.uses_from(id, "")
     }
 
@@ -252,7 +253,7 @@ impl CatalogState {
     }
 
     /// The ids of the schemas that name a version.
-    pub(crate) fn referrers_of(&self, subject: &str, number: u32, with_deleted: bool) -> Vec<u32> {
+    pub fn referrers_of(&self, subject: &str, number: u32, with_deleted: bool) -> Vec<u32> {
         let all = self
             .referrers
             .range((subject.to_owned(), number, 0)..=(subject.to_owned(), number, u32::MAX));

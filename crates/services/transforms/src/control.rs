@@ -1,5 +1,6 @@
 //! Pauses, resumes, resets, retries and deletes. Each is one change of the catalog, which the lanes follow.
 
+use boxed::boxed;
 use broker::{Caller, LogBound};
 use futures_util::future::try_join_all;
 use model::access::Operation;
@@ -17,7 +18,9 @@ use crate::{TransformResult, TransformService, unavailable};
 pub(crate) const CALLS_AT_ONCE: usize = 64;
 
 impl TransformService {
-    pub(crate) async fn control(
+    /// Pauses, resumes, resets, retries or deletes a transform.
+    #[boxed]
+    pub async fn control(
         &self,
         caller: &Caller,
         request: v1::ControlTransformRequest,

@@ -29,8 +29,9 @@ impl TransformService {
         (self.describe_all(all, false).await, hidden == 0)
     }
 
-    /// All that the caller may describe, or the one with this name.
-    pub(crate) async fn list(
+    /// All transforms that the caller may describe, or only the one with this name.
+    #[boxed]
+    pub async fn list(
         &self,
         caller: &Caller,
         name: &str,

@@ -1,7 +1,7 @@
-//! Transforms: jq programs that brokers apply to each record of a topic, exactly once.
+//! Transforms: jq programs that brokers apply to each record of a topic, exactly once. `grpc-admin` serves them.
 //!
 //! ```text
-//! grpc ─▶ put, control ─▶ the catalog ─▶ supervisor ─▶ lane: read ─ worker ─ one transaction of outputs, errors and offsets
+//! put, control ─▶ the catalog ─▶ supervisor ─▶ lane: read ─ worker ─ one transaction of outputs, errors and offsets
 //! ```
 //! Lane `i` of `L` takes the source's partitions `p` with `p mod L = i`, and runs where partition `i` is led. So there is no
 //! membership and no rebalance: a new leader takes the lane's transactional id, which fences the old one.
@@ -12,7 +12,6 @@ mod control;
 mod definition;
 mod describe;
 mod errors;
-mod grpc;
 mod guard;
 mod lane;
 mod lineage;
@@ -30,8 +29,8 @@ mod status;
 mod supervisor;
 mod writers;
 
-pub use grpc::TransformRpcService;
 pub use lineage::{CopyKind, TransformCopies};
+pub use put::ChangeAccounting;
 pub use service::TransformService;
 pub use status::TransformStats;
 

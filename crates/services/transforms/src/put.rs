@@ -1,8 +1,9 @@
 //! Creates a transform or replaces its definition.
 
+use boxed::boxed;
 use broker::{Caller, ChangeError, CreateTopic, LogBound, MetadataRefusal};
 use bytes::Bytes;
-use grpc_api::access::GrpcCaller;
+use futures_util::future::BoxFuture;
 use metadata::Topic;
 use model::access::Operation;
 use model::{ServiceTopic, TopicName};
@@ -20,13 +21,30 @@ use crate::{TransformResult, TransformService, errors};
 
 const LANES_DEFAULT_MAX: u32 = 8;
 
+/// Charges and audits the topics and queues that [`TransformService::put`] creates. The protocol implements it, since
+/// only the protocol knows the client's id, and whether another broker has forwarded the call.
+pub trait ChangeAccounting: Sync {
+    /// Charges new partitions to the client's quota. Fails if the client is too far over its quota.
+    fn charge_topic_change(&self, partitions: u32) -> Result<(), v1::Error>;
+
+    /// Runs `change` and audits it, also if it is cancelled. `description` is in the past tense.
+    fn audited<'a>(
+        &'a self,
+        description: String,
+        change: BoxFuture<'a, Result<(), v1::Error>>,
+    ) -> BoxFuture<'a, Result<(), v1::Error>>;
+}
+
 impl TransformService {
-    pub(crate) async fn put(
+    /// Creates a transform or replaces its definition, and creates the topics and queues that it lacks.
+    #[boxed]
+    pub async fn put(
         &self,
-        client: &GrpcCaller,
+        caller: &Caller,
+        accounting: &dyn ChangeAccounting,
         mut request: v1::PutTransformRequest,
     ) -> TransformResult<v1::PutTransformResponse> {
-        let (caller, catalog) = (&client.identity, &self.registry.catalog);
+        let catalog = &self.registry.catalog;
         let is_new = request.replaces_version == 0;
         let spec = request.spec.take().unwrap_or_default();
         check_request(&spec, &request)?;
@@ -74,8 +92,14 @@ impl TransformService {
             .await
             .map_err(|error| rpc_errors::change(&error))?;
         for target in &route.targets {
-            self.create_missing(client, &transform, target, &route.source, request.compact)
-                .await?;
+            self.create_missing(
+                accounting,
+                &transform,
+                target,
+                &route.source,
+                request.compact,
+            )
+            .await?;
         }
         if is_new {
             self.find_starts(&mut transform.source, start).await?;
@@ -192,7 +216,7 @@ impl TransformService {
 
     async fn create_missing(
         &self,
-        client: &GrpcCaller,
+        accounting: &dyn ChangeAccounting,
         transform: &StoredTransform,
         target: &RouteTarget,
         source: &Topic,
@@ -201,14 +225,14 @@ impl TransformService {
         match target {
             RouteTarget::Topic(_) => Ok(()),
             RouteTarget::MissingIntake(intake) => {
-                client.charge_topic_change(1)?;
+                accounting.charge_topic_change(1)?;
                 let created = self.broker.ensure_service_topic(*intake).await;
                 created.map_err(|error| rpc_errors::change(&error))
             }
             RouteTarget::MissingQueue(path) => {
                 // For its intake, which a lane creates.
-                client.charge_topic_change(1)?;
-                let change = client.begin_change(format!("created {path}"));
+                accounting.charge_topic_change(1)?;
+                let description = format!("created {path}");
                 let declaration = QueueDeclaration {
                     path: path.clone(),
                     is_durable: true,
@@ -217,20 +241,26 @@ impl TransformService {
                     share_group: None,
                     arguments: keeping_dead_letters(),
                 };
-                let declared = self.queues.declare_queue(declaration).await;
-                change.finish_with(declared.map(drop).map_err(rpc_errors::queue))
+                let declare = Box::pin(async move {
+                    let declared = self.queues.declare_queue(declaration).await;
+                    declared.map(drop).map_err(rpc_errors::queue)
+                });
+                accounting.audited(description, declare).await
             }
             RouteTarget::MissingTopic(name) => {
                 let is_for_errors = name.as_str() == transform.errors.name;
                 let wanted = like(source, name, is_for_errors, compacts);
-                client.charge_topic_change(wanted.partitions.unwrap_or(1))?;
-                let change = client.begin_change(format!("created topic `{name}`"));
-                change.finish_with(match self.broker.create_topic(wanted).await {
-                    Ok(_) | Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => {
-                        Ok(())
+                accounting.charge_topic_change(wanted.partitions.unwrap_or(1))?;
+                let description = format!("created topic `{name}`");
+                let create = Box::pin(async move {
+                    match self.broker.create_topic(wanted).await {
+                        Ok(_) | Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => {
+                            Ok(())
+                        }
+                        Err(error) => Err(rpc_errors::change(&error)),
                     }
-                    Err(error) => Err(rpc_errors::change(&error)),
-                })
+                });
+                accounting.audited(description, create).await
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Lets an import go on beside a source that is still in use, while both registries issue ids and numbers of versions.
 
+use boxed::boxed;
 use broker::Caller;
 
 use super::{NUMBER_MAX, SchemaDraft};
@@ -8,8 +9,9 @@ use crate::error::RegistryResult;
 use crate::{CatalogChange, CatalogState, SchemaRegistry};
 
 impl SchemaRegistry {
-    /// From now on this registry issues no id below `first`.
-    pub(crate) async fn leave_ids_below(&self, caller: &Caller, first: u32) -> RegistryResult<()> {
+    /// From now on this registry issues no id below `first`. Call [`check_cluster`](crate::rights::check_cluster) first.
+    #[boxed]
+    pub async fn leave_ids_below(&self, caller: &Caller, first: u32) -> RegistryResult<()> {
         if first > NUMBER_MAX {
             return Err(NotPermitted.said(format!("ids end at {NUMBER_MAX}")));
         } else if self.catalog.state().next_id >= first {

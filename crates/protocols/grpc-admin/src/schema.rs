@@ -4,28 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::Broker;
-use formats::framing::{FramedBytes, RecordPart, SchemaTag};
 use grpc_api::access::GrpcCaller;
 use grpc_api::served;
 use model::access::Operation;
 use model::{Offset, Timestamp};
+use registry::{
+    CatalogState, CompatibilityLevel, DeletedVersions, ReadableSchemas, RegistryResult,
+    SchemaDraft, SchemaRegistry, SentSchema, StoredSchema, VersionReference, of_worker, rights,
+};
 use rpc::v1::schema_server::Schema;
 use rpc::{InvalidField, Reason, v1};
-use workers::PlainRecord;
-
-use crate::add::{SchemaDraft, contract_text, guid_of, kind_named};
-use crate::delete::DeletedVersions;
-use crate::error::RegistryResult;
-use crate::records::{StoredSchema, VersionReference};
-use crate::settings::CompatibilityLevel;
-use crate::{CatalogState, ReadableSchemas, SchemaRegistry, of_worker, rights};
+use workers::{PlainRecord, RecordPart, SchemaTag};
 
 const PAGE_SUBJECTS: usize = 1_000;
 const RECORDS_MAX: usize = 10_000;
 const KEY_LOOKUP_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Serves a registry over gRPC.
-pub struct SchemaService {
+pub(crate) struct SchemaService {
     broker: Arc<Broker>,
     registry: Arc<SchemaRegistry>,
 }
@@ -42,8 +38,7 @@ served! {
 }
 
 impl SchemaService {
-    /// The service of this registry.
-    pub fn new(registry: Arc<SchemaRegistry>) -> Self {
+    pub(crate) fn new(registry: Arc<SchemaRegistry>) -> Self {
         Self {
             broker: registry.broker.clone(),
             registry,
@@ -115,33 +110,25 @@ impl SchemaService {
         let given = request
             .schema
             .ok_or_else(|| InvalidField::missing("schema", "a subject and a text"))?;
-        let schema = StoredSchema {
-            guid: guid_of(&given.guid)?,
-            kind: kind_named(&given.r#type)?,
-            text: given.schema.into(),
-            references: given
-                .references
-                .into_iter()
-                .map(|it| VersionReference {
-                    name: it.name,
-                    subject: it.subject,
-                    version: it.version,
-                })
-                .collect(),
-            metadata: contract_text(&given.metadata_json)?,
-            rule_set: contract_text(&given.rule_set_json)?,
-            ..StoredSchema::default()
-        };
-        let draft = SchemaDraft {
-            schema,
-            id: positive(given.id),
-            number: positive(given.version),
-            is_deleted: given.is_deleted && given.id > 0,
-            is_forced: true,
-            is_dry_run: request.dry_run,
-            first_own_id: positive(request.first_own_id).filter(|_| given.id > 0),
-            ..SchemaDraft::default()
-        };
+        let references = given.references.into_iter().map(|it| VersionReference {
+            name: it.name,
+            subject: it.subject,
+            version: it.version,
+        });
+        let mut draft = SchemaDraft::parse(SentSchema {
+            guid: &given.guid,
+            kind: &given.r#type,
+            text: given.schema,
+            references: references.collect(),
+            metadata: &given.metadata_json,
+            rule_set: &given.rule_set_json,
+        })?;
+        draft.id = positive(given.id);
+        draft.number = positive(given.version);
+        draft.is_deleted = given.is_deleted && given.id > 0;
+        draft.is_forced = true;
+        draft.is_dry_run = request.dry_run;
+        draft.first_own_id = positive(request.first_own_id).filter(|_| given.id > 0);
         let (found, is_new) = self
             .registry
             .add(&caller.identity, &given.subject, draft)
@@ -205,7 +192,7 @@ impl SchemaService {
             let knows = |record: &PlainRecord| {
                 record
                     .framed_among(part, &key_ids)
-                    .is_some_and(|FramedBytes { tag, .. }| !state.ids_of(tag).is_empty())
+                    .is_some_and(|framed| !state.ids_of(framed.tag).is_empty())
             };
             records
                 .iter()

@@ -6,18 +6,17 @@ use std::sync::Arc;
 use formats::SchemaKind;
 use formats::framing::SchemaTag;
 use model::access::Operation;
+use registry::{
+    ComparedVersions, DeletedVersions, FoundVersion, RegistryResult, StoredSchema, no_schema,
+    rights,
+};
 use serde_json::{Value, json};
 
-use super::call::RestCall;
-use super::routes::not_found;
-use crate::delete::DeletedVersions;
-use crate::error::{RegistryResult, invalid_schema, no_schema, no_version};
-use crate::lookup::FoundVersion;
-use crate::records::StoredSchema;
-use crate::rights;
+use crate::call::RestCall;
+use crate::routes::not_found;
 
 impl RestCall<'_> {
-    pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
+    pub(crate) async fn list_subjects(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
         let _turn = self.await_turn().await;
         let (prefix, shows) = (self.parameter("subjectPrefix"), self.shows());
@@ -28,7 +27,7 @@ impl RestCall<'_> {
         self.list(&mut names.map(Value::from))
     }
 
-    pub(super) async fn list_schemas(&self) -> RegistryResult<String> {
+    pub(crate) async fn list_schemas(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
         let _turn = self.await_turn().await;
         let prefix = self.parameter("subjectPrefix");
@@ -49,7 +48,7 @@ impl RestCall<'_> {
         self.list_as(&mut found.iter(), &|(name, it)| self.version_json(name, it))
     }
 
-    pub(super) async fn list_versions(&self, subject: &str) -> RegistryResult<String> {
+    pub(crate) async fn list_versions(&self, subject: &str) -> RegistryResult<String> {
         let shows = self.shows();
         self.registry
             .find_version(&self.caller, subject, None, shows(true))
@@ -60,7 +59,7 @@ impl RestCall<'_> {
         self.list(&mut shown.map(|it| it.number.into()))
     }
 
-    pub(super) async fn get_version(
+    pub(crate) async fn get_version(
         &self,
         subject: &str,
         number: Option<u32>,
@@ -86,7 +85,7 @@ impl RestCall<'_> {
     }
 
     /// The parameter `subject` only selects a context.
-    pub(super) async fn get_schema(&self, tag: SchemaTag, rest: &[&str]) -> RegistryResult<String> {
+    pub(crate) async fn get_schema(&self, tag: SchemaTag, rest: &[&str]) -> RegistryResult<String> {
         if matches!(rest, ["subjects" | "versions"]) || self.flag("fetchMaxId") {
             self.registry.catalog.catch_up().await?;
         }
@@ -124,24 +123,16 @@ impl RestCall<'_> {
         }
     }
 
-    pub(super) async fn look_up(&self, subject: &str) -> RegistryResult<Value> {
-        let (mut draft, with_deleted) = (self.draft()?, self.flag("deleted"));
-        (draft.id, draft.number) = (None, None);
-        self.registry
-            .find_version(&self.caller, subject, None, with_deleted)
+    pub(crate) async fn look_up(&self, subject: &str) -> RegistryResult<Value> {
+        let draft = self.draft()?;
+        let found = self
+            .registry
+            .look_up(&self.caller, subject, draft, self.flag("deleted"))
             .await?;
-        self.registry
-            .complete(&self.caller, subject, &mut draft)
-            .await?;
-        self.registry
-            .restore_references(&self.caller, subject, &mut draft, with_deleted)
-            .await?;
-        let found = draft.find(&self.registry.catalog.state(), subject, with_deleted);
-        self.formatted_version(subject, found.ok_or_else(no_schema)?)
-            .await
+        self.formatted_version(subject, found).await
     }
 
-    pub(super) async fn latest_with_metadata(&self, subject: &str) -> RegistryResult<Value> {
+    pub(crate) async fn latest_with_metadata(&self, subject: &str) -> RegistryResult<Value> {
         self.registry
             .find_version(&self.caller, subject, None, self.flag("deleted"))
             .await?;
@@ -165,7 +156,7 @@ impl RestCall<'_> {
         Err(no_schema())
     }
 
-    pub(super) async fn delete(
+    pub(crate) async fn delete(
         &self,
         subject: &str,
         which: DeletedVersions,
@@ -175,34 +166,16 @@ impl RestCall<'_> {
             .await
     }
 
-    /// Against one version, or else against those that the subject's level names.
-    pub(super) async fn check(
+    pub(crate) async fn check(
         &self,
         subject: &str,
-        against: Option<Option<u32>>,
+        compared: ComparedVersions,
     ) -> RegistryResult<Value> {
         rights::check(&self.caller, Operation::Read, subject)?;
-        let mut draft = self.draft()?;
-        draft.id = None;
-        self.registry
-            .complete(&self.caller, subject, &mut draft)
-            .await?;
-        let (versions, level) = {
-            let state = self.registry.catalog.state();
-            let versions = match against {
-                None => state.binding_versions(subject),
-                Some(None) => Vec::from_iter(state.versions(subject, false).next_back()),
-                Some(Some(number)) => vec![
-                    state
-                        .version(subject, Some(number), false)
-                        .map_err(|_| no_version(number))?,
-                ],
-            };
-            (versions, state.level_of(subject))
-        };
+        let draft = self.draft()?;
         let messages = self
             .registry
-            .incompatibilities(&self.caller, &draft.schema, &versions, level)
+            .compare_draft(&self.caller, subject, draft, compared)
             .await?;
         let mut answer = json!({"is_compatible": messages.is_empty()});
         if self.flag("verbose") {
@@ -211,7 +184,7 @@ impl RestCall<'_> {
         Ok(answer)
     }
 
-    pub(super) async fn formatted_version(
+    pub(crate) async fn formatted_version(
         &self,
         subject: &str,
         mut found: FoundVersion,
@@ -226,12 +199,9 @@ impl RestCall<'_> {
         if !has_references || self.parameter("format") != "resolved" {
             return Ok(schema);
         }
-        let tenant = self.caller.principal().to_string();
-        let inlined = self.registry.inlined_text(&tenant, &schema).await?;
-        Ok(Arc::new(StoredSchema {
-            text: inlined.map_err(invalid_schema)?.into(),
-            ..Arc::unwrap_or_clone(schema)
-        }))
+        self.registry
+            .with_references_inlined(&self.caller, schema)
+            .await
     }
 
     fn version_json(&self, subject: &str, found: &FoundVersion) -> Value {

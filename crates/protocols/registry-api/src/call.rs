@@ -2,32 +2,31 @@
 
 use std::borrow::Cow;
 
+use axum::body::Bytes;
 use broker::Caller;
-use bytes::Bytes;
+use registry::{
+    CONTRACT_BYTES_MAX, NUMBER_MAX, REFERENCES_MAX, RegistryFault, RegistryResult, SchemaDraft,
+    SchemaRegistry, SentSchema, VersionReference,
+};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::failure;
-use crate::SchemaRegistry;
-use crate::add::{CONTRACT_BYTES_MAX, NUMBER_MAX, SchemaDraft, contract_text, guid_of, kind_named};
-use crate::error::{RegistryFault, RegistryResult};
-use crate::lookup::REFERENCES_MAX;
-use crate::records::{StoredSchema, VersionReference};
+use crate::api::failure;
 
 const LIST_BYTES_MAX: usize = 16 << 20;
 
 /// A request keeps the fields of its body while it waits for the catalog.
 const FIELDS_MAX: usize = 100;
 
-pub(super) struct RestCall<'a> {
-    pub(super) registry: &'a SchemaRegistry,
+pub(crate) struct RestCall<'a> {
+    pub(crate) registry: &'a SchemaRegistry,
     /// Its one permit is the turn to build a long list.
-    pub(super) lists: &'a Semaphore,
-    pub(super) caller: Caller,
-    pub(super) query: &'a str,
-    pub(super) body: Bytes,
+    pub(crate) lists: &'a Semaphore,
+    pub(crate) caller: Caller,
+    pub(crate) query: &'a str,
+    pub(crate) body: Bytes,
 }
 
 /// Clients send null for what they lack, and 0 or -1 for a number.
@@ -54,41 +53,41 @@ struct ReferenceBody {
 }
 
 impl RestCall<'_> {
-    pub(super) fn parameters(&self, name: &str) -> impl Iterator<Item = Cow<'_, str>> {
+    pub(crate) fn parameters(&self, name: &str) -> impl Iterator<Item = Cow<'_, str>> {
         form_urlencoded::parse(self.query.as_bytes())
             .filter(move |(key, _)| key == name)
             .map(|(_, value)| value)
     }
 
-    pub(super) fn parameter(&self, name: &str) -> String {
+    pub(crate) fn parameter(&self, name: &str) -> String {
         in_default_context(&self.parameters(name).next().unwrap_or_default()).to_owned()
     }
 
-    pub(super) fn flag(&self, name: &str) -> bool {
+    pub(crate) fn flag(&self, name: &str) -> bool {
         self.parameter(name).eq_ignore_ascii_case("true")
     }
 
     /// Whether a list shows something that is deleted, or is not.
-    pub(super) fn shows(&self) -> impl Fn(bool) -> bool {
+    pub(crate) fn shows(&self) -> impl Fn(bool) -> bool {
         let (also, only) = (self.flag("deleted"), self.flag("deletedOnly"));
         move |is_deleted| if is_deleted { also || only } else { !only }
     }
 
     /// Long lists are built one at a time, so that other requests pass them, and so that the port can drop an unread
     /// response before the next one takes memory.
-    pub(super) async fn await_turn(&self) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn await_turn(&self) -> Option<SemaphorePermit<'_>> {
         let turn = self.lists.acquire().await.ok();
         tokio::task::yield_now().await;
         turn
     }
 
     /// A JSON array of the items that `offset` and `limit` select.
-    pub(super) fn list(&self, items: &mut dyn Iterator<Item = Value>) -> RegistryResult<String> {
+    pub(crate) fn list(&self, items: &mut dyn Iterator<Item = Value>) -> RegistryResult<String> {
         self.list_as(items, &|item| item)
     }
 
     /// The same, but builds only the selected items.
-    pub(super) fn list_as<T>(
+    pub(crate) fn list_as<T>(
         &self,
         items: &mut dyn Iterator<Item = T>,
         json: &dyn Fn(T) -> Value,
@@ -120,7 +119,7 @@ impl RestCall<'_> {
     }
 
     /// A small body's fields that are not null.
-    pub(super) fn fields(&self) -> RegistryResult<Map<String, Value>> {
+    pub(crate) fn fields(&self) -> RegistryResult<Map<String, Value>> {
         let mut fields: Map<_, _> =
             serde_json::from_slice(self.body.get(..CONTRACT_BYTES_MAX).unwrap_or(&self.body))
                 .map_err(malformed)?;
@@ -134,7 +133,7 @@ impl RestCall<'_> {
         Ok(fields)
     }
 
-    pub(super) fn draft(&self) -> RegistryResult<SchemaDraft> {
+    pub(crate) fn draft(&self) -> RegistryResult<SchemaDraft> {
         let body: SchemaBody<'_> = serde_json::from_slice(&self.body).map_err(malformed)?;
         let positive = |number: Option<i32>| u32::try_from(number?).ok().filter(|it| *it > 0);
         let references = body
@@ -148,34 +147,30 @@ impl RestCall<'_> {
                 subject: in_default_context(&it.subject).to_owned(),
                 version: positive(it.version).unwrap_or(0),
             });
-        let schema = StoredSchema {
-            guid: guid_of(&body.guid.unwrap_or_default())?,
-            kind: kind_named(&body.schema_type.unwrap_or_default())?,
-            text: body.schema.unwrap_or_default().into(),
+        let mut draft = SchemaDraft::parse(SentSchema {
+            guid: body.guid.as_deref().unwrap_or_default(),
+            kind: body.schema_type.as_deref().unwrap_or_default(),
+            text: body.schema.unwrap_or_default(),
             references: references.collect(),
-            metadata: contract_text(body.metadata.map_or("", RawValue::get))?,
-            rule_set: contract_text(body.rule_set.map_or("", RawValue::get))?,
-            ..StoredSchema::default()
-        };
-        Ok(SchemaDraft {
-            schema,
-            normalizes: self.flag("normalize"),
-            id: positive(body.id),
-            number: positive(body.version),
-            ..SchemaDraft::default()
-        })
+            metadata: body.metadata.map_or("", RawValue::get),
+            rule_set: body.rule_set.map_or("", RawValue::get),
+        })?;
+        draft.normalizes = self.flag("normalize");
+        draft.id = positive(body.id);
+        draft.number = positive(body.version);
+        Ok(draft)
     }
 }
 
 /// Without the qualifier of the default context, or of all.
-pub(super) fn in_default_context(name: &str) -> &str {
+pub(crate) fn in_default_context(name: &str) -> &str {
     name.strip_prefix(":.:")
         .or(name.strip_prefix(":*:"))
         .unwrap_or(name)
 }
 
 /// `None` is the latest.
-pub(super) fn version(text: &str) -> RegistryResult<Option<u32>> {
+pub(crate) fn version(text: &str) -> RegistryResult<Option<u32>> {
     match text.parse() {
         Ok(number @ 1..=NUMBER_MAX) => Ok(Some(number)),
         _ if text == "-1" || text.eq_ignore_ascii_case("latest") => Ok(None),

@@ -1,11 +1,4 @@
-//! Confluent's REST API: admits a request, finds out who sends it, and bounds its memory and time.
-//!
-//! Source: Confluent's "Schema Registry API Reference", and the requests of its clients.
-
-mod call;
-mod routes;
-mod schemas;
-mod settings;
+//! Admits a request, finds out who sends it, and bounds its memory and time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +13,7 @@ use broker::HeaderLogins;
 use futures_util::TryStreamExt;
 use model::host::is_own_host;
 use percent_encoding::percent_decode_str;
+use registry::{CODE, RegistryFault, RegistryResult, SchemaRegistry};
 use rpc::{Reason, Retry, v1};
 use rpc_errors::{denied, login_failure};
 use serde_json::json;
@@ -27,9 +21,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 use tonic::Code;
 
-use self::call::RestCall;
-use crate::SchemaRegistry;
-use crate::error::{CODE, RegistryFault, RegistryResult};
+use crate::call::{RestCall, in_default_context};
+use crate::routes;
 
 /// A schema of 1 MiB, quoted.
 const BODY_BYTES_MAX: usize = 4 << 20;
@@ -146,10 +139,7 @@ impl RegistryApi {
         let path: Vec<_> = path
             .collect::<Result<_, _>>()
             .map_err(|_| failure(400, "the path is not UTF-8"))?;
-        let path: Vec<_> = path
-            .iter()
-            .map(|part| call::in_default_context(part))
-            .collect();
+        let path: Vec<_> = path.iter().map(|part| in_default_context(part)).collect();
         let call = RestCall {
             registry: &self.registry,
             lists: &self.lists,
@@ -226,7 +216,7 @@ impl RegistryApi {
 }
 
 /// An error that only this API has.
-fn failure(code: u16, message: impl Into<String>) -> v1::Error {
+pub(crate) fn failure(code: u16, message: impl Into<String>) -> v1::Error {
     v1::Error::new(Reason::InvalidField, message).with(CODE, code)
 }
 

@@ -2,15 +2,14 @@
 
 use formats::SchemaKind;
 use formats::framing::SchemaTag;
+use registry::DeletedVersions::{All, One};
+use registry::{ComparedVersions, DEFAULTS, RegistryResult, no_schema};
 use serde_json::json;
 
-use super::call::{RestCall, version};
-use super::failure;
-use crate::delete::DeletedVersions::{All, One};
-use crate::error::{RegistryResult, no_schema};
-use crate::settings::DEFAULTS;
+use crate::api::failure;
+use crate::call::{RestCall, version};
 
-pub(super) async fn answer(
+pub(crate) async fn answer(
     call: &RestCall<'_>,
     method: &str,
     path: &[&str],
@@ -59,10 +58,12 @@ pub(super) async fn answer(
             json!(call.delete(subject, One(version(number)?)).await?.pop())
         }
         ("POST", ["compatibility", "subjects", subject, "versions"]) => {
-            call.check(subject, None).await?
+            call.check(subject, ComparedVersions::OfLevel).await?
         }
         ("POST", ["compatibility", "subjects", subject, "versions", number]) => {
-            call.check(subject, Some(version(number)?)).await?
+            let compared =
+                version(number)?.map_or(ComparedVersions::Latest, ComparedVersions::Number);
+            call.check(subject, compared).await?
         }
         ("GET" | "PUT" | "DELETE", ["config", subject @ ..]) if subject.len() <= 1 => {
             call.config(method, subject.first().unwrap_or(&DEFAULTS))
@@ -87,6 +88,6 @@ pub(super) async fn answer(
     Ok(answer.to_string())
 }
 
-pub(super) fn not_found() -> rpc::v1::Error {
+pub(crate) fn not_found() -> rpc::v1::Error {
     failure(404, "HTTP 404 Not Found")
 }

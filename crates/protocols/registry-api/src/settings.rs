@@ -1,16 +1,17 @@
 //! `/config` and `/mode`.
 
 use model::access::Operation;
+use registry::{
+    CompatibilityLevel, DEFAULTS, RegistryFault, RegistryResult, SubjectMode, SubjectSettings,
+    no_subject, rights,
+};
 use serde_json::{Value, json};
 
-use super::call::RestCall;
-use super::failure;
-use crate::error::{RegistryFault, RegistryResult, no_subject};
-use crate::rights;
-use crate::settings::{CompatibilityLevel, DEFAULTS, SubjectMode, SubjectSettings};
+use crate::api::failure;
+use crate::call::RestCall;
 
 impl RestCall<'_> {
-    pub(super) async fn config(&self, method: &str, subject: &str) -> RegistryResult<Value> {
+    pub(crate) async fn config(&self, method: &str, subject: &str) -> RegistryResult<Value> {
         let is_set = |it: &SubjectSettings| it.level.is_some() || it.normalizes.is_some();
         let settings = match method {
             "PUT" => return self.put_config(subject).await,
@@ -33,7 +34,7 @@ impl RestCall<'_> {
         Ok(answer)
     }
 
-    pub(super) async fn mode(&self, method: &str, subject: &str) -> RegistryResult<Value> {
+    pub(crate) async fn mode(&self, method: &str, subject: &str) -> RegistryResult<Value> {
         let is_set = |it: &SubjectSettings| it.mode.is_some();
         let settings = match method {
             "PUT" => return self.put_mode(subject).await,
