@@ -14,6 +14,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
+/// The folders of `crates/`, from the lowest layer to the highest.
+const FOLDERS: [&str; 6] = ["base", "core", "services", "clients", "protocols", "apps"];
 /// The crates that do no I/O, or only the blocking kind.
 const WITHOUT_RUNTIME: &str = "model metadata credentials segment-log queues topology kafka-wire amqp-wire readable \
                                definitions salvage";
@@ -25,6 +27,29 @@ const UNSAFE_FILES: [&str; 2] = [
 const ONLY_UNSAFE_TEST: &str = "tests/simulation/entropy.rs";
 /// Larger than any file should be, in lines; most are under 400.
 const FILE_LINES_MAX: usize = 600;
+
+#[test]
+fn no_crate_depends_on_a_later_folder() {
+    let directories = crate_directories();
+    let layer_of = |name: &str| {
+        let folder = directories[name]
+            .parent()
+            .and_then(Path::file_name)
+            .unwrap();
+        let layer = FOLDERS.iter().position(|known| folder == *known);
+        layer.unwrap_or_else(|| panic!("{name} is in none of {FOLDERS:?}"))
+    };
+    let mut wrong = Vec::new();
+    for (name, dependencies) in crates() {
+        let layer = layer_of(&name);
+        for dependency in &dependencies {
+            if directories.contains_key(dependency) && layer_of(dependency) > layer {
+                wrong.push(format!("{name} must not depend on {dependency}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
 
 #[test]
 fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
