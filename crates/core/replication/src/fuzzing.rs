@@ -24,7 +24,7 @@ use crate::state_group::StateMachine;
 /// If a decoded value does not round-trip.
 pub fn decoders(bytes: &[u8]) -> usize {
     let mut sound = usize::from(votes::round_trips(bytes)) + wire::count_round_trips(bytes);
-    sound += crate::recovery::repair::wire::count_round_trips(bytes);
+    sound += crate::modes::recovery::repair::wire::count_round_trips(bytes);
     if let Some(pulse) = Pulse::decode(bytes) {
         assert_eq!(pulse.encode(), bytes);
         sound += 1;

@@ -1,21 +1,11 @@
 //! A running Raft group of either kind: proposals, status and shutdown.
 
 mod confirm;
-mod dormant;
 mod followers;
-mod hibernate;
-mod instance;
-mod lease;
-mod newcomer;
-mod open;
 mod propose;
 mod reconfigure;
-mod rest;
-mod resume;
 mod space;
 mod transfer;
-mod uses;
-mod wake;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -38,6 +28,7 @@ use crate::home_cores::HomeCores;
 use crate::inbox::Inbox;
 use crate::keeper::{Keeper, Leadership};
 use crate::members::{GroupStart, Members};
+use crate::modes::{Instances, RaftWrite};
 use crate::process;
 use crate::producers::ProducerBudget;
 use crate::pulse::Pulses;
@@ -51,11 +42,6 @@ use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 use crate::status::GroupStatus;
 
-pub(crate) use dormant::{Dormant, DormantPeer};
-pub(crate) use instance::{Instance, InstanceState, Instances};
-pub(crate) use newcomer::{
-    EstablishedReplicas, Newcomer, create_newcomer_marker, remove_newcomer_marker,
-};
 pub(crate) use propose::{COMMAND_ENTRY_BYTES, apply_result, command_result};
 
 /// How long a batch waits for a newly elected leader to serve.
@@ -84,7 +70,7 @@ pub(crate) struct GroupContext {
 }
 
 impl GroupContext {
-    fn limits(&self) -> DirectoryLimits {
+    pub(crate) fn limits(&self) -> DirectoryLimits {
         DirectoryLimits {
             pace: self.pace.clone(),
             producers: self.producers.clone(),
@@ -248,7 +234,7 @@ impl RaftGroup {
         let (proposal, proposer) = offered;
         let position = self.shared.waiting.add(proposer, term);
         let responder = AckResponder::new(self.shared.waiting.clone(), position);
-        let write = rest::RaftWrite {
+        let write = RaftWrite {
             term,
             proposal,
             responder,

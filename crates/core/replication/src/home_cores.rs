@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{self, Handle};
 
 use crate::core_tasks::CoreTasks;
-use crate::sole::SoleCore;
+use crate::modes::sole::SoleCore;
 
 #[derive(Default)]
 pub(crate) struct HomeCores {

@@ -1,9 +1,8 @@
 //! Receives a group's requests from other replicas, validates them, and passes them to Raft in arrival order on the
 //! home core.
 
-mod appends;
+pub(crate) mod appends;
 mod heartbeats;
-mod hibernate;
 mod others;
 mod parts;
 mod space;
@@ -17,10 +16,11 @@ use openraft::rt::MpscReceiver;
 use parking_lot::Mutex;
 use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 
-use crate::group::{Instances, RaftGroup};
+use crate::group::RaftGroup;
+use crate::modes::recovery::repair::serve;
+use crate::modes::{Instances, follower};
 use crate::process;
 use crate::raft::light_mpsc::{self, LightReceiver, LightSender};
-use crate::recovery::repair::serve;
 use appends::Appends;
 use parts::SnapshotAssembler;
 
@@ -172,7 +172,7 @@ impl Worker {
                 self.appends.take(from, request, reply, Some(counted)).await;
             }
             RequestKind::Hibernate | RequestKind::Rest => {
-                let answer = hibernate::answer(&group.instances, &mut self.appends, from, &request);
+                let answer = follower::answer(&group.instances, &mut self.appends, from, &request);
                 let answer = Box::pin(answer).await;
                 reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
             }

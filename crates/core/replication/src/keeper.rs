@@ -1,10 +1,7 @@
 //! The keeper, a group's maintenance task: stores checkpoints, advances the snapshot, purges the log and publishes
 //! leadership.
 
-mod heartbeats;
-mod idle_time;
 mod succession;
-mod tickets;
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -18,9 +15,9 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use self::idle_time::IdleTime;
-use crate::group::{Instance, InstanceState, Instances};
 use crate::members::Members;
+use crate::modes::idle_time::IdleTime;
+use crate::modes::{Instance, InstanceState, Instances, heartbeats, tickets};
 use crate::process;
 use crate::raft::handover::Handover;
 use crate::raft::shared::GroupShared;

@@ -28,16 +28,15 @@ mod inbox;
 mod keeper;
 mod log_group;
 mod members;
+mod modes;
 pub mod offline;
 pub mod process;
 mod producers;
 mod pulse;
 mod raft;
-mod recovery;
 mod replication;
 mod service;
 mod settings;
-mod sole;
 mod state_group;
 mod status;
 mod stored_groups;
@@ -55,11 +54,11 @@ pub use error::{
 pub use group_handle::GroupHandle;
 pub use log_group::{Admission, CleanerReport, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
+pub use modes::recovery::repair::OtherReplicas;
 pub use peers::PEER_FORMAT;
 pub use peers::wakes::deferring_wakes;
 pub use producers::{ProducerOverview, TooManyProducers, TransactionTerms};
 pub use raft::proposal::AppendConditions;
-pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
 pub use service::{
     PeerService, ServiceCallError, ServiceMessage, ServiceRegistration, ServiceReplied,

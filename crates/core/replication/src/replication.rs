@@ -18,13 +18,14 @@ use tokio::sync::{Semaphore, watch};
 use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
-use crate::group::{
-    GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup, create_newcomer_marker,
-    remove_newcomer_marker,
-};
+use crate::group::{GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup};
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
+use crate::modes::recovery::RecoveringReplica;
+use crate::modes::recovery::doubt::{DoubtEnded, DoubtTask};
+use crate::modes::recovery::repair::{OtherReplicas, RepairTask};
+use crate::modes::{create_newcomer_marker, remove_newcomer_marker};
 use crate::process;
 use crate::producers::ProducerBudget;
 use crate::pulse::Pulses;
@@ -32,9 +33,6 @@ use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::votes::Votes;
-use crate::recovery::RecoveringReplica;
-use crate::recovery::doubt::{DoubtEnded, DoubtTask};
-use crate::recovery::repair::{OtherReplicas, RepairTask};
 use crate::settings::{self, ReplicationSettings};
 use crate::state_group::{self, StateGroup, StateMachine};
 

@@ -7,8 +7,9 @@ use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{InstanceState, RaftGroup};
+use super::RaftGroup;
 use crate::members::Follower;
+use crate::modes::InstanceState;
 use crate::raft::types::RaftLogId;
 
 /// A follower may be silent for at least this many heartbeat intervals.
@@ -131,13 +132,13 @@ impl RaftGroup {
     }
 
     /// Whether this leader holds its lease. If so, no other leader can have been elected, unless a voter has restarted
-    /// or [lost its connections](super::lease) to this broker.
+    /// or [lost its connections](crate::modes::lease) to this broker.
     pub(crate) fn is_confirmed(&self) -> bool {
         let leadership = self.leadership.borrow();
         self.instances.leads_confirmed(&leadership, self.replica)
     }
 
-    /// See [`Instances::hears_leader`](super::Instances::hears_leader).
+    /// See [`Instances::hears_leader`](crate::modes::Instances::hears_leader).
     pub(crate) fn hears_leader(&self) -> bool {
         let leadership = self.leadership.borrow();
         self.instances.hears_leader(&leadership, self.replica)

@@ -13,9 +13,10 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode};
 
-use super::{Instance, RaftGroup};
+use super::RaftGroup;
 use crate::error::{ProposeError, ReadIndexError, ReconfigureError, TransferError};
 use crate::members::{Follower, Members, Reconfigured};
+use crate::modes::Instance;
 use crate::process;
 use crate::raft::types::Types;
 

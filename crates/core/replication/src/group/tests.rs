@@ -50,7 +50,7 @@ async fn open(cores: &Cores) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
 }
 
 /// A group of one voter, alone on its disk.
-pub(super) async fn open_on(
+pub(crate) async fn open_on(
     home: &Handle,
     disk: Arc<dyn Disk>,
     settings: LogSettings,
@@ -58,7 +58,7 @@ pub(super) async fn open_on(
     open_as(GroupId::METADATA, home, disk, settings).await
 }
 
-pub(super) async fn open_as(
+pub(crate) async fn open_as(
     id: GroupId,
     home: &Handle,
     disk: Arc<dyn Disk>,

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::space::FollowerSpace;
 use super::{RequestGuard, heartbeats};
-use crate::group::{Instance, Instances};
+use crate::modes::{Instance, Instances};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
 use crate::raft::light_mpsc::{self, LightSender};
@@ -26,7 +26,7 @@ use crate::raft::wire::{self, Append, Appended};
 type FollowerAppendResult = Result<StreamAppendResult<Types>, Fatal<Types>>;
 
 /// The appends of one group.
-pub(super) struct Appends {
+pub(crate) struct Appends {
     instances: Arc<Instances>,
     shared: Arc<GroupShared>,
     feed: Option<Feed>,
@@ -99,7 +99,7 @@ impl Appends {
     }
 
     /// Waits until Raft has answered everything.
-    pub(super) async fn answer_all(&mut self) {
+    pub(crate) async fn answer_all(&mut self) {
         while !self.unanswered.is_empty() {
             self.next_answer().await;
         }
@@ -117,7 +117,7 @@ impl Appends {
     }
 
     /// Submits an append without waiting for its response.
-    pub(super) async fn take(
+    pub(crate) async fn take(
         &mut self,
         from: ReplicaId,
         request: PeerRequest,

@@ -17,7 +17,7 @@ use openraft::{AsyncRuntime, Instant};
 use peers::{PeerReply, PeerRequest};
 
 use super::appends::appended;
-use crate::group::{Instance, Instances};
+use crate::modes::{Instance, Instances};
 use crate::raft::runtime::Runtime;
 use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::Types;

@@ -10,12 +10,12 @@ use tokio::time::timeout;
 
 use crate::error::ProposeError;
 use crate::group::RaftGroup;
+use crate::modes::recovery::settled::SettledCopier;
 use crate::process;
 use crate::raft::checkpoint::{AppliedPosition, settled_end_of};
 use crate::raft::network::snapshot_timeout;
 use crate::raft::types::{RaftSnapshot, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
-use crate::recovery::settled::SettledCopier;
 use crate::state_group::forward;
 
 /// Larger snapshots are installed one at a time.

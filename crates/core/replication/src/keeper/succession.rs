@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::Leadership;
-use crate::group::Instances;
+use crate::modes::Instances;
 use crate::pulse::Contact;
 
 /// Limit on concurrent elections of this kind per broker.

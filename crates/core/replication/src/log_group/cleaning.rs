@@ -10,8 +10,8 @@ use segment_log::WantedPart;
 use tokio::time::Instant;
 
 use super::LogGroup;
+use crate::modes::recovery::settled::SettledCopier;
 use crate::raft::proposal::{ApplyResult, Proposal};
-use crate::recovery::settled::SettledCopier;
 use crate::{AppendConditions, CleaningOrder, CleaningState, OtherReplicas, ProposeError};
 
 /// How long a replica that copies settled records from this one may take to ask for the next part. `INSTALL_WAIT` is

@@ -13,7 +13,7 @@ use peers::RequestKind;
 
 use super::network::Network;
 use super::types::{RaftLogId, Vote};
-use crate::group::{Dormant, Instance};
+use crate::modes::{Dormant, Instance};
 
 pub(crate) struct Handover {
     vote: Vote,

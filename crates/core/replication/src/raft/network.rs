@@ -24,8 +24,8 @@ use super::shared::{GroupShared, blocking};
 use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
 use super::unsent::{SendPosition, UnsentEntries};
 use super::wire::{self, SnapshotPart};
-use crate::group::EstablishedReplicas;
 use crate::log_group::FollowerReads;
+use crate::modes::EstablishedReplicas;
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);

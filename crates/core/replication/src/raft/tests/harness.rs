@@ -26,7 +26,7 @@ use super::super::state_machine::GroupStateMachine;
 pub(crate) use super::super::types::raft_id as id;
 use super::super::types::{Payload, RaftLogEntry, Types};
 use super::super::votes::Votes;
-use crate::group::Newcomer;
+use crate::modes::Newcomer;
 use crate::producers::ProducerBudget;
 
 /// A group's parts. `directory` keeps the sync threads alive.

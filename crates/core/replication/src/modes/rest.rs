@@ -22,15 +22,15 @@ use crate::raft::responder::AckResponder;
 use crate::raft::types::{CommittedTerm, Types};
 
 /// A proposal for an instance. Dropping it reports an unknown outcome.
-pub(super) struct RaftWrite {
-    pub(super) term: u64,
-    pub(super) proposal: Proposal,
-    pub(super) responder: AckResponder<ClientWriteResult<Types>>,
+pub(crate) struct RaftWrite {
+    pub(crate) term: u64,
+    pub(crate) proposal: Proposal,
+    pub(crate) responder: AckResponder<ClientWriteResult<Types>>,
 }
 
 /// Holds back the users of a leader's instance until its rest has ended.
 #[derive(Default)]
-pub(super) struct RestGate {
+pub(crate) struct RestGate {
     /// `None` unless the leader rests.
     waiting: Mutex<Option<RestWaiters>>,
     opened: Notify,
@@ -50,7 +50,7 @@ struct RestGuard<'a> {
 }
 
 impl RaftWrite {
-    pub(super) async fn submit(self, raft: &Instance) {
+    pub(crate) async fn submit(self, raft: &Instance) {
         let write = raft
             .write(self.proposal)
             .with_leader(CommittedTerm::new(self.term));
@@ -63,7 +63,7 @@ impl RestGate {
     /// If the leader rests, ends the rest and queues the write, which the resting task then submits. That way a request
     /// for many partitions does not wait for each to wake. Otherwise returns the write. The caller has claimed the
     /// instance.
-    pub(super) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
+    pub(crate) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
         match &mut *self.waiting.lock() {
             None => return Some(write),
             Some(waiting) => {

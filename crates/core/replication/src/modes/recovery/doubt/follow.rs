@@ -7,14 +7,14 @@ use model::batch::Batch;
 use model::{LogId, LogIndex, ReplicaId, Term};
 use segment_log::Log;
 
+use crate::modes::recovery::repair::client::RecoveryClient;
+use crate::modes::recovery::repair::wire::ReplicaLogSummary;
+use crate::modes::recovery::settled::SettledCopier;
 use crate::raft::append::{append_split, cleans_all};
 use crate::raft::checkpoint::settled_end_of;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{StoredSnapshot, blocking};
 use crate::raft::types::from_raft;
-use crate::recovery::repair::client::RecoveryClient;
-use crate::recovery::repair::wire::ReplicaLogSummary;
-use crate::recovery::settled::SettledCopier;
 
 pub(super) struct LogCopier {
     pub(super) log: Log,

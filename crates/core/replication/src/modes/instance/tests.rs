@@ -9,8 +9,8 @@ use segment_log::disk::SimulatedDisk;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-use super::super::tests::{open_as, open_on};
-use super::super::{GroupOccupant, RaftGroup};
+use crate::group::tests::{open_as, open_on};
+use crate::group::{GroupOccupant, RaftGroup};
 use crate::process::SimulatedProcess;
 use crate::raft::proposal::{LogStartChange, Proposal};
 use crate::raft::responder::Proposer;

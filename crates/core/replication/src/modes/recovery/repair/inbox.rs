@@ -6,8 +6,8 @@ use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
 use super::serve::ENTRIES_BYTES_MAX;
 use super::task::UnderRepair;
 use super::wire::{Entries, RecoveryRequest, SnapshotReply};
+use crate::modes::recovery::settled;
 use crate::process;
-use crate::recovery::settled;
 
 pub(super) struct RepairInbox {
     pub(super) repair: UnderRepair,

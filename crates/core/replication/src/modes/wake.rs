@@ -35,7 +35,7 @@ impl Instances {
 
     /// Like [`Instances::awake`], but leaves an open sole writer in place. After `None`, the caller offers its proposal
     /// to that writer again.
-    pub(super) async fn awake_unless_sole(
+    pub(crate) async fn awake_unless_sole(
         self: &Arc<Self>,
     ) -> Result<Option<InUse<'_>>, OpenGroupError> {
         let in_use = self.uses.of(|| self.current());

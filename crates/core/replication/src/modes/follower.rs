@@ -7,14 +7,14 @@ use peers::{PeerRequest, ReplyOutcome, ReplySlot, RequestKind};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::appends::Appends;
-use crate::group::Instances;
+use super::Instances;
+use crate::inbox::appends::Appends;
 use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::to_raft;
 use crate::raft::wire::{self, Append, Hibernate, Hibernated};
 
 /// Handles the request while the group's other requests wait. An error means that it does not count as a heartbeat.
-pub(super) async fn answer(
+pub(crate) async fn answer(
     instances: &Arc<Instances>,
     appends: &mut Appends,
     from: ReplicaId,

@@ -7,11 +7,12 @@ use futures_util::future::{OptionFuture, select_all};
 use peers::RequestKind;
 use tokio::time::{Instant, sleep};
 
-use crate::group::{Dormant, DormantPeer, Instances};
+use super::Instances;
+use super::dormant::{Dormant, DormantPeer};
 use crate::raft::wire::{Hibernate, Hibernated};
 
 /// Issues tickets again whenever they end, and wakes the group for a follower that needs Raft.
-pub(super) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infallible {
+pub(crate) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infallible {
     if dormant.followers().is_empty() {
         return std::future::pending().await;
     }

@@ -6,8 +6,8 @@
 //! then truncated from there), or that the entries are purged below its snapshot (which is then installed). A lost
 //! local snapshot is replaced by the leader's or, without a leader, by that of any replica that reaches far enough. If
 //! part of the last segment is unreadable, the log end is unknown. The replica must then copy up to that leader's log
-//! end, by the same argument as readmission ([`doubt`](crate::recovery::doubt)), and raises its vote to that leader's
-//! term.
+//! end, by the same argument as readmission ([`doubt`](crate::modes::recovery::doubt)), and raises its vote to that
+//! leader's term.
 //!
 //! ```text
 //! Replication ─ task ── opens the log for repair, then retries: pass ── requests to other replicas

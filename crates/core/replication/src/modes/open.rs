@@ -7,9 +7,11 @@ use model::batch::control::{self, ControlKind};
 use model::{GroupId, LogIndex, Offset, ReplicaId, Term, Timestamp};
 use segment_log::{Log, NoSpace, OpenLogError, ReadLogError};
 
+use super::Newcomer;
+use super::recovery::doubt::is_sole_voter;
 use super::resume::resume;
-use super::{GroupContext, Newcomer, OpenGroupSpec};
 use crate::error::OpenGroupError;
+use crate::group::{GroupContext, OpenGroupSpec};
 use crate::members::GroupStart;
 use crate::raft::machine::Machine;
 use crate::raft::membership;
@@ -17,7 +19,6 @@ use crate::raft::persist::PersistFailure;
 use crate::raft::recover::{recover, stopped_by};
 use crate::raft::shared::{GroupShared, GroupVotes};
 use crate::raft::types::Vote;
-use crate::recovery::doubt::is_sole_voter;
 
 /// A group whose files are open, before it has a Raft instance.
 pub(super) struct OpenedGroup {

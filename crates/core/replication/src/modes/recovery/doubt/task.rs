@@ -13,11 +13,11 @@ use super::follow::{CopiedLeader, LogCopier};
 use super::inbox::DoubtInbox;
 use crate::error::{OpenGroupError, is_damage};
 use crate::group::GroupOccupant;
+use crate::modes::recovery::recovery_task::RecoveryTask;
+use crate::modes::recovery::{RETRY_INTERVAL, RecoveringReplica};
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};
-use crate::recovery::recovery_task::RecoveryTask;
-use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its replica is in doubt.
 pub(crate) struct DoubtTask {

@@ -11,7 +11,7 @@ use peers::RequestKind;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::tickets;
-use crate::group::{Dormant, Instance, Instances};
+use super::{Dormant, Instance, Instances};
 use crate::raft::network::Withheld;
 use crate::raft::ticks::part_of;
 use crate::raft::wire::Hibernated;
@@ -24,7 +24,7 @@ const RESTLESS_BEATS: u32 = 10;
 /// enough for an election.
 const PHASE_LEASES: u32 = 3;
 
-pub(super) async fn send(
+pub(crate) async fn send(
     instances: &Instances,
     raft: &Instance,
     is_only_voter: bool,

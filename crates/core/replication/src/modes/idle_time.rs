@@ -10,15 +10,15 @@ use tokio::time::Instant;
 
 use crate::settings::ReplicationSettings;
 
-pub(super) struct IdleTime {
-    pub(super) usual: Duration,
+pub(crate) struct IdleTime {
+    pub(crate) usual: Duration,
     long: Duration,
     /// An instance that starts before this moment gets the `long` idle time.
     soon_until: Option<Instant>,
 }
 
 impl IdleTime {
-    pub(super) fn new(settings: &ReplicationSettings) -> Self {
+    pub(crate) fn new(settings: &ReplicationSettings) -> Self {
         Self {
             usual: settings.hibernate_after,
             long: settings.hibernate_after * settings.regular_use_factor,
@@ -27,7 +27,7 @@ impl IdleTime {
     }
 
     /// The idle time for an instance that starts at `now`.
-    pub(super) fn at(&self, now: Instant) -> Duration {
+    pub(crate) fn at(&self, now: Instant) -> Duration {
         match self.soon_until {
             Some(until) if now < until => self.long,
             _ => self.usual,
@@ -36,7 +36,7 @@ impl IdleTime {
 
     /// Records the end of an instance whose idle time was `had`. The long idle time shortens the hibernation that
     /// follows it, so an early wake-up from that hibernation says nothing about the group's use.
-    pub(super) fn end(&mut self, had: Duration, now: Instant) {
+    pub(crate) fn end(&mut self, had: Duration, now: Instant) {
         self.soon_until = (had == self.usual).then(|| now + self.long);
     }
 }

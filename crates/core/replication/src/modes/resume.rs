@@ -1,14 +1,14 @@
 //! Resumes a group that this replica led as sole member in the broker's last run, if its log has lost nothing but
-//! transient entries. That needs no election and no Raft instance: its [writer](crate::sole) opens at once.
+//! transient entries. That needs no election and no Raft instance: its [writer](crate::modes::sole) opens at once.
 
 use model::{LogIndex, ReplicaId};
 use segment_log::Log;
 
+use super::recovery::doubt::is_sole_voter;
 use crate::raft::apply::{Applied, FrozenState};
 use crate::raft::entry::for_each_from;
 use crate::raft::persist::PersistFailure;
 use crate::raft::types::Vote;
-use crate::recovery::doubt::is_sole_voter;
 
 /// Whether the replica may keep leading in the term of its vote. If so, the whole log is committed and this function
 /// applies it, and adds the state at each segment base that it passes to `checkpoints`, for the keeper to store.

@@ -11,12 +11,12 @@ use segment_log::{LogRepair, MissingRange, RepairError};
 use super::client::RecoveryClient;
 use super::task::UnderRepair;
 use super::wire::ReplicaLogSummary;
+use crate::modes::recovery::settled::SettledCopier;
 use crate::process;
 use crate::raft::checkpoint::settled_end_of;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{GroupVotes, StoredSnapshot};
 use crate::raft::types::{Vote, from_raft};
-use crate::recovery::settled::SettledCopier;
 
 pub(super) struct RepairPass {
     pub(super) repair: UnderRepair,

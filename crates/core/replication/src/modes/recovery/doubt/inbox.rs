@@ -4,10 +4,10 @@ use model::ReplicaId;
 use peers::{GroupInbox, PeerRequest, ReplySlot, RequestKind};
 use segment_log::Log;
 
+use crate::modes::recovery::repair::serve;
+use crate::modes::recovery::repair::wire::RecoveryRequest;
+use crate::modes::recovery::settled;
 use crate::process;
-use crate::recovery::repair::serve;
-use crate::recovery::repair::wire::RecoveryRequest;
-use crate::recovery::settled;
 
 pub(super) struct DoubtInbox {
     pub(super) log: Log,

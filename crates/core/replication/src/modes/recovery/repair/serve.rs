@@ -10,8 +10,8 @@ use segment_log::{Log, SettledPart};
 
 use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply};
 use crate::group::RaftGroup;
+use crate::modes::recovery::settled;
 use crate::raft::shared::blocking;
-use crate::recovery::settled;
 
 /// Byte limit of a response; a single larger entry is still sent.
 pub(super) const ENTRIES_BYTES_MAX: usize = 1 << 20;

@@ -120,7 +120,7 @@ impl Instances {
     }
 
     /// Send time of the newest request or pulse that `follower` has acknowledged to this leader under `vote`.
-    pub(super) fn acknowledged_at(&self, vote: Vote, follower: ReplicaId) -> Option<Instant> {
+    pub(crate) fn acknowledged_at(&self, vote: Vote, follower: ReplicaId) -> Option<Instant> {
         let quiet = self.last_quiet.lock();
         let pulsed = (quiet.iter().filter(|quiet| quiet.vote() == vote))
             .flat_map(|quiet| quiet.followers())
@@ -130,7 +130,7 @@ impl Instances {
     }
 
     /// Send time of the newest request that a quorum has acknowledged.
-    pub(super) fn confirmed_at(&self, raft: &Instance) -> Option<Instant> {
+    pub(crate) fn confirmed_at(&self, raft: &Instance) -> Option<Instant> {
         let metrics = raft.server_metrics().borrow_watched().clone();
         if !metrics.vote.committed || metrics.vote.leader_id.voted_for != metrics.id {
             return None;

@@ -16,7 +16,7 @@ use crate::raft::types::{RaftLogId, Vote};
 /// The state of a replica without a Raft instance, or of a resting leader. All members are voters, and this replica has
 /// applied every entry up to `last`.
 pub(crate) struct Dormant {
-    /// The last entry, which is of the leader's term. A [sole writer](crate::sole) appends after it.
+    /// The last entry, which is of the leader's term. A [sole writer](crate::modes::sole) appends after it.
     pub(crate) last: RaftLogId,
     pub(crate) leader: ReplicaId,
     pub(crate) role: DormantRole,

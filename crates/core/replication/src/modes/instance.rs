@@ -19,10 +19,11 @@ use tokio_util::task::TaskTracker;
 use super::dormant::{Dormant, DormantRole};
 use super::open::{OpenedGroup, open_shared};
 use super::rest::RestGate;
+use super::sole::SoleWriter;
 use super::uses::Uses;
-use super::{GroupContext, OpenGroupSpec};
 use crate::core_tasks::CoreTasks;
 use crate::error::OpenGroupError;
+use crate::group::{GroupContext, OpenGroupSpec};
 use crate::home_cores::HomeCore;
 use crate::members::GroupStart;
 use crate::process;
@@ -38,7 +39,6 @@ use crate::raft::shared::GroupShared;
 use crate::raft::state_machine::GroupStateMachine;
 use crate::raft::ticks::Ticks;
 use crate::raft::types::{RaftLogId, Types};
-use crate::sole::SoleWriter;
 
 /// openraft's handle of a group.
 pub(crate) type Instance = Raft<Types, GroupStateMachine>;
@@ -72,7 +72,7 @@ pub(crate) struct Instances {
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
-    pub(super) rest_gate: RestGate,
+    pub(crate) rest_gate: RestGate,
     /// Held while an instance starts or shuts down.
     pub(super) replacing: tokio::sync::Mutex<()>,
     /// Set once no new instance may start.
@@ -103,7 +103,7 @@ pub(super) struct InstanceFactory {
 
 impl Instances {
     /// Opens what the group has on disk, and starts the first instance.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         context: GroupContext,
         home: &Handle,
         opening: OpenGroupSpec,
@@ -285,12 +285,12 @@ impl Instances {
     }
 
     /// The tracker that counts the keeper's blocking calls, for [`Instances::wait_for_log_release`].
-    pub(super) fn calls(&self) -> TaskTracker {
+    pub(crate) fn calls(&self) -> TaskTracker {
         self.busy.clone()
     }
 
     /// Waits until no task holds the log, so that it can be reopened.
-    pub(super) async fn wait_for_log_release(&self) {
+    pub(crate) async fn wait_for_log_release(&self) {
         self.busy.close();
         self.busy.wait().await;
     }

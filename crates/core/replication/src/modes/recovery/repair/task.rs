@@ -11,10 +11,10 @@ use super::inbox::RepairInbox;
 use super::pass::RepairPass;
 use crate::error::OpenGroupError;
 use crate::group::GroupOccupant;
+use crate::modes::recovery::recovery_task::RecoveryTask;
+use crate::modes::recovery::{RETRY_INTERVAL, RecoveringReplica};
 use crate::process;
 use crate::raft::shared::GroupVotes;
-use crate::recovery::recovery_task::RecoveryTask;
-use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its log is repaired.
 pub(crate) struct RepairTask {

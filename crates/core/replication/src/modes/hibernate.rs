@@ -34,8 +34,8 @@ impl Instances {
         }
     }
 
-    /// Replaces the Raft instance of a partition's only member by the [sole writer](crate::sole). This also works under
-    /// load: new proposals wait until the instance has answered the earlier ones.
+    /// Replaces the Raft instance of a partition's only member by the [sole writer](crate::modes::sole). This also
+    /// works under load: new proposals wait until the instance has answered the earlier ones.
     ///
     /// Returns whether the attempt blocked new proposals, even if it then failed. Returns false if the instance was in
     /// use.
