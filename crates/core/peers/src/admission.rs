@@ -126,7 +126,7 @@ impl PeerContext {
 pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
     let forget_after = shared.settings.limits.forget_after;
     let mut stopped = shared.stop.subscribe();
-    let mut gone: BTreeMap<BrokerId, Instant> = BTreeMap::new();
+    let mut absent_since: BTreeMap<BrokerId, Instant> = BTreeMap::new();
     loop {
         tokio::select! {
             () = sleep(forget_after / 4) => {}
@@ -135,15 +135,15 @@ pub(crate) async fn remove_disconnected(shared: Arc<PeerContext>) {
         shared.closed_reports.expire(&shared.settings);
         let now = Instant::now();
         let known = shared.known_brokers();
-        let is_gone =
+        let is_absent =
             |broker: &BrokerId| !shared.is_expected(*broker) && !shared.has_stream(*broker);
-        gone.retain(|broker, _| known.contains(broker) && is_gone(broker));
-        for broker in known.into_iter().filter(is_gone) {
-            let since = *gone.entry(broker).or_insert(now);
+        absent_since.retain(|broker, _| known.contains(broker) && is_absent(broker));
+        for broker in known.into_iter().filter(is_absent) {
+            let since = *absent_since.entry(broker).or_insert(now);
             if now.duration_since(since) >= forget_after {
                 tracing::info!(%broker, "removed a disconnected broker that is not a member");
                 shared.forget(broker);
-                gone.remove(&broker);
+                absent_since.remove(&broker);
             }
         }
     }

@@ -2,9 +2,9 @@
 //!
 //! Only broker 0, the *founder*, generates a cluster id. It does so once all N initial brokers have reported that they
 //! are empty, and persists it. It then asks all N for a durable promise to join that id. Once all have promised it asks
-//! again, and after this second full round of answers it founds the cluster. Another broker that has promised becomes a
-//! member when it meets a member of that cluster. A broker without a promise that meets a member requests a replica id
-//! from the cluster.
+//! again, and once all have answered this second *ballot* it founds the cluster. Another broker that has promised
+//! becomes a member when it meets a member of that cluster. A broker without a promise that meets a member requests a
+//! replica id from the cluster.
 //!
 //! There can never be two clusters: founding needs all N promises, and a disk gives up its promise only to become a
 //! member of an existing cluster. With N = 1, broker 0 founds a cluster on any empty disk, so no broker joins while
@@ -28,8 +28,8 @@ pub use run::{FormError, JoinCodec, announce, form};
 
 const FOUNDER: BrokerId = BrokerId::new(0);
 
-/// Rounds of promise requests before the cluster is founded.
-const ROUNDS: u64 = 2;
+/// The number of ballots that all initial brokers must answer before the cluster is founded.
+const BALLOTS: u64 = 2;
 
 /// This broker's state at the start of bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,16 +53,17 @@ pub struct PeerView {
     pub standing: MembershipStatus,
     /// The number of initial brokers in the peer's settings.
     pub initial_brokers: u32,
-    /// The newest round of promise requests that the peer has answered.
-    pub answered: Option<PromiseRound>,
+    /// The newest ballot that the peer has answered.
+    pub answered: Option<PromiseBallot>,
 }
 
-/// One round of the founder's promise requests.
+/// Identifies one attempt of the founder to collect the promises of all initial brokers. The wire format calls it
+/// `Round`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PromiseRound {
+pub struct PromiseBallot {
     /// The founder's start counter, which identifies its process.
-    pub sitting: u64,
-    /// The round's number within that process, counted from 1.
+    pub start_counter: u64,
+    /// The ballot's number within that process, counted from 1.
     pub number: u64,
 }
 
@@ -78,7 +79,7 @@ pub enum BootstrapEvent {
     PromiseRequested {
         from: BrokerId,
         promise: Promise,
-        round: PromiseRound,
+        ballot: PromiseBallot,
     },
     /// The answer to [`BootstrapAction::RequestReplicaId`].
     ReplicaIdAssigned(Result<ReplicaId, String>),
@@ -94,10 +95,10 @@ pub enum BootstrapAction {
     RequestPromise {
         to: BrokerId,
         promise: Promise,
-        round: PromiseRound,
+        ballot: PromiseBallot,
     },
     /// Answer a promise request with the persisted status.
-    Answer { to: BrokerId, round: PromiseRound },
+    Answer { to: BrokerId, ballot: PromiseBallot },
     /// Broadcast the persisted status.
     Broadcast,
     /// Request a replica id from `cluster` through one of its members. The result is
@@ -115,7 +116,8 @@ pub enum BootstrapAction {
 pub struct ClusterBootstrap {
     me: BootstrapIdentity,
     peers: BTreeMap<BrokerId, PeerView>,
-    round: u64,
+    /// The number of the current ballot.
+    ballot: u64,
     /// The cluster to which a request for a replica id is in flight.
     asking: Option<ClusterId>,
     /// The member asked last.
@@ -130,7 +132,7 @@ impl ClusterBootstrap {
         Self {
             me,
             peers: BTreeMap::new(),
-            round: 1,
+            ballot: 1,
             asking: None,
             asked_last: None,
             refused: None,
@@ -157,8 +159,8 @@ impl ClusterBootstrap {
             BootstrapEvent::PromiseRequested {
                 from,
                 promise,
-                round,
-            } => self.asked(from, promise, round, &mut actions),
+                ballot,
+            } => self.asked(from, promise, ballot, &mut actions),
             BootstrapEvent::ReplicaIdAssigned(answer) => self.given(answer, &mut actions),
         }
         actions
@@ -168,7 +170,7 @@ impl ClusterBootstrap {
         &mut self,
         from: BrokerId,
         promise: Promise,
-        round: PromiseRound,
+        ballot: PromiseBallot,
         actions: &mut Vec<BootstrapAction>,
     ) {
         let may_promise = from == FOUNDER
@@ -180,7 +182,7 @@ impl ClusterBootstrap {
             self.persist(MembershipStatus::Promised(promise), actions);
         }
         // The answer is the current status, whether or not this broker promised.
-        actions.push(BootstrapAction::Answer { to: from, round });
+        actions.push(BootstrapAction::Answer { to: from, ballot });
     }
 
     fn given(&mut self, answer: Result<ReplicaId, String>, actions: &mut Vec<BootstrapAction>) {
@@ -257,29 +259,34 @@ impl ClusterBootstrap {
         }
     }
 
-    /// Requests the promises missing in this round. If none is missing, starts the next round or founds the cluster.
+    /// Requests the promises missing in this ballot. If none is missing, starts the next ballot or founds the cluster.
     fn ask_promises(&mut self, promise: Promise, send: bool, actions: &mut Vec<BootstrapAction>) {
         let mut send = send;
         loop {
-            let round = self.current_round();
+            let ballot = self.current_ballot();
             let has_promised = |view: &PeerView| {
-                view.standing == MembershipStatus::Promised(promise) && view.answered == Some(round)
+                view.standing == MembershipStatus::Promised(promise)
+                    && view.answered == Some(ballot)
             };
             let missing: Vec<_> = self
                 .others()
                 .filter(|(_, view)| !view.is_some_and(has_promised))
                 .map(|(broker, _)| broker)
                 .collect();
-            if missing.is_empty() && self.round >= ROUNDS {
+            if missing.is_empty() && self.ballot >= BALLOTS {
                 return self.become_member(first_membership(self.me.broker, promise), actions);
             }
             if missing.is_empty() {
-                self.round += 1;
+                self.ballot += 1;
                 send = true;
                 continue;
             }
             if send {
-                let ask = |to| BootstrapAction::RequestPromise { to, promise, round };
+                let ask = |to| BootstrapAction::RequestPromise {
+                    to,
+                    promise,
+                    ballot,
+                };
                 actions.extend(missing.into_iter().map(ask));
             }
             return;
@@ -317,10 +324,10 @@ impl ClusterBootstrap {
         actions.push(BootstrapAction::Done(membership));
     }
 
-    fn current_round(&self) -> PromiseRound {
-        PromiseRound {
-            sitting: self.me.start_counter,
-            number: self.round,
+    fn current_ballot(&self) -> PromiseBallot {
+        PromiseBallot {
+            start_counter: self.me.start_counter,
+            number: self.ballot,
         }
     }
 

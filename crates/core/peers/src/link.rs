@@ -254,11 +254,11 @@ impl PeerLink {
         // The membership status may have changed since the `Hello` was written.
         self.outbox.send_control(PeerFrame::Standing {
             standing: shared.me().standing,
-            round: None,
+            ballot: None,
         });
         let mut gossip = shared.leaders.watch();
         let gather = shared.settings.limits.gossip_gather;
-        let telling = async {
+        let gossiping = async {
             loop {
                 next_change(&mut gossip, gather).await;
                 self.outbox.gossip();
@@ -268,7 +268,7 @@ impl PeerLink {
         let reading = pin!(self.read(shared, &hello, incoming, closed));
         let ended = tokio::select! {
             ended = deferring_wakes(reading) => ended,
-            () = telling => LinkEnd::Stopped,
+            () = gossiping => LinkEnd::Stopped,
             () = until_tls_works(&shared.settings, self.broker, address), if may_upgrade => {
                 LinkEnd::Failed("it now accepts the cluster key, reconnecting with TLS".to_owned())
             }

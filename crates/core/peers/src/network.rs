@@ -29,7 +29,7 @@ use crate::admission::{self, DuplicateBrokers};
 use crate::authentication::KeyRefusalLog;
 use crate::closed::ClosedReports;
 use crate::discovery;
-use crate::forming::PromiseRound;
+use crate::forming::PromiseBallot;
 use crate::inboxes::Inboxes;
 use crate::link::PeerLink;
 use crate::roster::{KnownPeer, Roster};
@@ -246,20 +246,20 @@ impl PeerNetwork {
         for link in self.shared.links.read().by_broker.values() {
             link.outbox.send_control(PeerFrame::Standing {
                 standing,
-                round: None,
+                ballot: None,
             });
         }
     }
 
     /// Requests a promise from a peer.
-    pub(crate) fn request_promise(&self, to: BrokerId, promise: Promise, round: PromiseRound) {
-        let note = PeerFrame::PromiseAsked { promise, round };
+    pub(crate) fn request_promise(&self, to: BrokerId, promise: Promise, ballot: PromiseBallot) {
+        let note = PeerFrame::PromiseAsked { promise, ballot };
         self.shared.send_control(to, note);
     }
 
     /// Answers a promise request with the persisted status.
-    pub(crate) fn answer(&self, to: BrokerId, round: PromiseRound) {
-        self.shared.answer(to, round);
+    pub(crate) fn answer(&self, to: BrokerId, ballot: PromiseBallot) {
+        self.shared.answer(to, ballot);
     }
 }
 
@@ -325,8 +325,8 @@ impl PeerContext {
     }
 
     /// Records a membership status that a peer sent.
-    pub(crate) fn record_status(&self, hello: &Hello, round: Option<PromiseRound>) {
-        self.roster.record_status(hello, round);
+    pub(crate) fn record_status(&self, hello: &Hello, ballot: Option<PromiseBallot>) {
+        self.roster.record_status(hello, ballot);
         let link = self.links.read().by_broker.get(&hello.broker).cloned();
         if let Some(link) = link {
             self.update_replica_index(&link);
@@ -334,10 +334,10 @@ impl PeerContext {
     }
 
     /// Answers a promise request.
-    pub(crate) fn answer(&self, to: BrokerId, round: PromiseRound) {
+    pub(crate) fn answer(&self, to: BrokerId, ballot: PromiseBallot) {
         let standing = self.standing();
-        let round = Some(round);
-        self.send_control(to, PeerFrame::Standing { standing, round });
+        let ballot = Some(ballot);
+        self.send_control(to, PeerFrame::Standing { standing, ballot });
     }
 
     /// Whether all expected initial brokers and all other known brokers are connected.

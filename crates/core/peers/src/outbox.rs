@@ -96,8 +96,15 @@ impl Outbox {
         let mut state = self.state.lock();
         if matches!(state.link, LinkState::Up(_)) {
             // Only the newest status, the newest promise request and the newest answer matter.
-            let is_answer =
-                |note: &PeerFrame| matches!(note, PeerFrame::Standing { round: Some(_), .. });
+            let is_answer = |note: &PeerFrame| {
+                matches!(
+                    note,
+                    PeerFrame::Standing {
+                        ballot: Some(_),
+                        ..
+                    }
+                )
+            };
             let kind = |note: &PeerFrame| (std::mem::discriminant(note), is_answer(note));
             state.control.retain(|note| kind(note) != kind(&message));
             state.control.push_back(message);
@@ -291,23 +298,29 @@ impl Drop for PendingPeerCall {
 mod tests {
     use super::*;
     use crate::MembershipStatus;
-    use crate::forming::PromiseRound;
+    use crate::forming::PromiseBallot;
 
     #[test]
     fn only_the_newest_unsent_control_messages_are_kept() {
         let outbox = Outbox::new(&PeerLimits::default());
         outbox.up(1);
         for number in 0..100 {
-            for round in [None, Some(PromiseRound { sitting: 1, number })] {
+            for ballot in [
+                None,
+                Some(PromiseBallot {
+                    start_counter: 1,
+                    number,
+                }),
+            ] {
                 let standing = MembershipStatus::Empty;
-                outbox.send_control(PeerFrame::Standing { standing, round });
+                outbox.send_control(PeerFrame::Standing { standing, ballot });
             }
         }
         let state = outbox.state.lock();
-        let rounds = state.control.iter().map(|note| match note {
-            PeerFrame::Standing { round, .. } => round.map(|round| round.number),
+        let ballots = state.control.iter().map(|note| match note {
+            PeerFrame::Standing { ballot, .. } => ballot.map(|ballot| ballot.number),
             other => panic!("{other:?}"),
         });
-        assert_eq!(rounds.collect::<Vec<_>>(), [None, Some(99)]);
+        assert_eq!(ballots.collect::<Vec<_>>(), [None, Some(99)]);
     }
 }

@@ -24,10 +24,10 @@ pub(crate) struct PeerQueue {
     items: HashMap<u64, Item>,
     urgent: VecDeque<u64>,
     heartbeats: Vec<u64>,
-    lanes: HashMap<GroupId, GroupLane>,
-    /// Lanes with queued requests, in round-robin order.
+    groups: HashMap<GroupId, GroupQueue>,
+    /// Groups with queued requests, in round-robin order.
     ready: VecDeque<GroupId>,
-    /// Lanes whose next waiting request is a candidate for admission.
+    /// Groups whose next waiting request is a candidate for admission.
     wanting: VecDeque<GroupId>,
     /// Bytes queued or sent, excluding urgent requests.
     held: usize,
@@ -56,7 +56,7 @@ struct Item {
 
 /// The ids of one group's requests. Cancelled ones are skipped.
 #[derive(Default)]
-struct GroupLane {
+struct GroupQueue {
     waiting: VecDeque<u64>,
     queued: VecDeque<u64>,
     held: usize,
@@ -73,7 +73,7 @@ impl PeerQueue {
             items: HashMap::new(),
             urgent: VecDeque::new(),
             heartbeats: Vec::new(),
-            lanes: HashMap::new(),
+            groups: HashMap::new(),
             ready: VecDeque::new(),
             wanting: VecDeque::new(),
             held: 0,
@@ -111,8 +111,8 @@ impl PeerQueue {
         } else if is_urgent {
             self.urgent.push_back(number);
         } else {
-            let lane = self.lanes.entry(group).or_default();
-            lane.waiting.push_back(number);
+            let of_group = self.groups.entry(group).or_default();
+            of_group.waiting.push_back(number);
             self.wants(group);
             self.admit();
         }
@@ -164,26 +164,26 @@ impl PeerQueue {
                     taken.push((number, request));
                 }
             }
-            if let Some(lane) = self.lanes.get_mut(&group) {
-                lane.is_ready = !lane.queued.is_empty();
-                if lane.is_ready {
+            if let Some(of_group) = self.groups.get_mut(&group) {
+                of_group.is_ready = !of_group.queued.is_empty();
+                if of_group.is_ready {
                     self.ready.push_back(group);
                 }
             }
-            self.drop_lane_if_idle(group);
+            self.drop_group_if_idle(group);
         }
         taken
     }
 
-    /// Pops a lane's next request if it fits in `bytes` or is the first of the turn.
+    /// Pops a group's next request if it fits in `bytes` or is the first of the turn.
     fn next_queued(&mut self, group: GroupId, bytes: usize, is_first: bool) -> Option<u64> {
-        let lane = self.lanes.get_mut(&group)?;
-        let number = *lane.queued.front()?;
+        let of_group = self.groups.get_mut(&group)?;
+        let number = *of_group.queued.front()?;
         let fits = self.items.get(&number).is_none_or(|i| i.bytes <= bytes);
         if !fits && !is_first {
             return None;
         }
-        lane.queued.pop_front();
+        of_group.queued.pop_front();
         Some(number)
     }
 
@@ -222,7 +222,7 @@ impl PeerQueue {
             // The cancelled request may have been blocking smaller ones.
             self.wants(item.group);
             self.admit();
-            self.drop_lane_if_idle(item.group);
+            self.drop_group_if_idle(item.group);
         }
         Some(item.request.is_none())
     }
@@ -241,7 +241,7 @@ impl PeerQueue {
         }
         self.urgent.clear();
         self.heartbeats.clear();
-        self.lanes.clear();
+        self.groups.clear();
         self.ready.clear();
         self.wanting.clear();
         self.held = 0;
@@ -258,21 +258,21 @@ impl PeerQueue {
 
     fn release(&mut self, group: GroupId, bytes: usize) {
         self.held = self.held.saturating_sub(bytes);
-        if let Some(lane) = self.lanes.get_mut(&group) {
-            lane.held = lane.held.saturating_sub(bytes);
+        if let Some(of_group) = self.groups.get_mut(&group) {
+            of_group.held = of_group.held.saturating_sub(bytes);
             self.wants(group);
         }
         self.admit();
-        self.drop_lane_if_idle(group);
+        self.drop_group_if_idle(group);
     }
 
-    /// Enqueues a lane for admission if it has waiting requests.
+    /// Enqueues a group for admission if it has waiting requests.
     fn wants(&mut self, group: GroupId) {
-        if let Some(lane) = self.lanes.get_mut(&group)
-            && !lane.is_wanting
-            && !lane.waiting.is_empty()
+        if let Some(of_group) = self.groups.get_mut(&group)
+            && !of_group.is_wanting
+            && !of_group.waiting.is_empty()
         {
-            lane.is_wanting = true;
+            of_group.is_wanting = true;
             self.wanting.push_back(group);
         }
     }
@@ -280,40 +280,40 @@ impl PeerQueue {
     /// Admits requests round-robin until one exceeds the peer's limit. Smaller requests do not overtake it.
     fn admit(&mut self) {
         while let Some(group) = self.wanting.pop_front() {
-            let Some(lane) = self.lanes.get_mut(&group) else {
+            let Some(of_group) = self.groups.get_mut(&group) else {
                 continue;
             };
-            lane.is_wanting = false;
-            let Some(number) = lane.waiting.front().copied() else {
+            of_group.is_wanting = false;
+            let Some(number) = of_group.waiting.front().copied() else {
                 continue;
             };
             let Some(item) = self.items.get_mut(&number) else {
-                lane.waiting.pop_front();
+                of_group.waiting.pop_front();
                 self.wants(group);
                 continue;
             };
-            // A request above the group's limit is admitted once the lane is empty. The service lane counts as empty
+            // A request above the group's limit is admitted once its queue is empty. The service queue counts as empty
             // while it holds only a few bytes, so that such a request does not wait for long polls.
             let ignored = match group {
                 GroupId::SERVICE => self.group_bytes_max / 16,
                 _ => 0,
             };
-            if lane.held > ignored && lane.held + item.bytes > self.group_bytes_max {
-                // The lane is enqueued again when one of its requests completes.
+            if of_group.held > ignored && of_group.held + item.bytes > self.group_bytes_max {
+                // The group is enqueued again when one of its requests completes.
                 continue;
             }
             if self.held > 0 && self.held + item.bytes > self.queue_bytes_max {
-                lane.is_wanting = true;
+                of_group.is_wanting = true;
                 self.wanting.push_front(group);
                 return;
             }
             item.is_admitted = true;
-            lane.held += item.bytes;
+            of_group.held += item.bytes;
             self.held += item.bytes;
-            lane.waiting.pop_front();
-            lane.queued.push_back(number);
-            if !lane.is_ready {
-                lane.is_ready = true;
+            of_group.waiting.pop_front();
+            of_group.queued.push_back(number);
+            if !of_group.is_ready {
+                of_group.is_ready = true;
                 self.ready.push_back(group);
             }
             if let Some(admitted) = item.admitted.take() {
@@ -323,16 +323,16 @@ impl PeerQueue {
         }
     }
 
-    fn drop_lane_if_idle(&mut self, group: GroupId) {
-        let is_idle = self.lanes.get(&group).is_some_and(|lane| {
-            lane.waiting.is_empty()
-                && lane.queued.is_empty()
-                && lane.held == 0
-                && !lane.is_ready
-                && !lane.is_wanting
+    fn drop_group_if_idle(&mut self, group: GroupId) {
+        let is_idle = self.groups.get(&group).is_some_and(|of_group| {
+            of_group.waiting.is_empty()
+                && of_group.queued.is_empty()
+                && of_group.held == 0
+                && !of_group.is_ready
+                && !of_group.is_wanting
         });
         if is_idle {
-            self.lanes.remove(&group);
+            self.groups.remove(&group);
         }
     }
 }

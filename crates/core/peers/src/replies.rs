@@ -138,7 +138,7 @@ impl Replies {
     /// capacity after that.
     pub(crate) async fn wait_for_capacity(&self) -> bool {
         loop {
-            let room = self.capacity_freed.notified();
+            let freed = self.capacity_freed.notified();
             {
                 let state = self.state.lock();
                 let has_capacity = state.held <= self.held_bytes_max;
@@ -146,7 +146,7 @@ impl Replies {
                     return has_capacity;
                 }
             }
-            room.await;
+            freed.await;
         }
     }
 
@@ -230,11 +230,11 @@ mod tests {
     fn taken(take: impl Fn(&Arc<Replies>, u64)) -> (Arc<Replies>, u64) {
         let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
         let full = (0..1 << 20).find(|number| {
-            let has_room = replies.wait_for_capacity().now_or_never().is_some();
-            if has_room {
+            let has_capacity = replies.wait_for_capacity().now_or_never().is_some();
+            if has_capacity {
                 take(&replies, *number);
             }
-            !has_room
+            !has_capacity
         });
         (replies, full.expect("the limit is reached eventually"))
     }
@@ -270,8 +270,8 @@ mod tests {
             let is_answered = way < 3;
             let mut context = Context::from_waker(Waker::noop());
             while let NextWrite::Send(_) = replies.next(true, &mut context) {}
-            let has_room = replies.wait_for_capacity().now_or_never().is_some();
-            assert_eq!(has_room, is_answered, "{way}");
+            let has_capacity = replies.wait_for_capacity().now_or_never().is_some();
+            assert_eq!(has_capacity, is_answered, "{way}");
             let held = replies.state.lock().held;
             assert_eq!(held == 0, is_answered, "{way}: {held}");
         }

@@ -6,7 +6,7 @@ use model::BrokerId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::forming::{BootstrapEvent, PeerView, PromiseRound};
+use crate::forming::{BootstrapEvent, PeerView, PromiseBallot};
 use crate::{Hello, Promise};
 
 /// A peer, as this broker knows it.
@@ -35,8 +35,8 @@ struct RosterState {
 struct Peer {
     hello: Hello,
     connected: bool,
-    answered: Option<PromiseRound>,
-    asked: Option<(Promise, PromiseRound)>,
+    answered: Option<PromiseBallot>,
+    asked: Option<(Promise, PromiseBallot)>,
     is_news: bool,
 }
 
@@ -67,13 +67,13 @@ impl Roster {
         changed
     }
 
-    /// Records a peer's membership status, which answers `round` if given. Another process may have used the same
+    /// Records a peer's membership status, which answers `ballot` if given. Another process may have used the same
     /// broker id since the handshake; the latest sender wins.
-    pub(crate) fn record_status(&self, hello: &Hello, round: Option<PromiseRound>) {
+    pub(crate) fn record_status(&self, hello: &Hello, ballot: Option<PromiseBallot>) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&hello.broker) {
             peer.update_hello(hello.clone());
-            peer.answered = round.or(peer.answered);
+            peer.answered = ballot.or(peer.answered);
             self.mark_changed(&mut state, hello.broker);
         }
     }
@@ -83,11 +83,11 @@ impl Roster {
         &self,
         broker: BrokerId,
         promise: Promise,
-        round: PromiseRound,
+        ballot: PromiseBallot,
     ) {
         let mut state = self.state.lock();
         if let Some(peer) = state.peers.get_mut(&broker) {
-            peer.asked = Some((promise, round));
+            peer.asked = Some((promise, ballot));
             self.mark_changed(&mut state, broker);
         }
     }
@@ -183,11 +183,11 @@ impl RosterState {
             return Some(BootstrapEvent::PeerReported(broker, view));
         }
         self.changed.pop_front();
-        let (promise, round) = peer.asked.take()?;
+        let (promise, ballot) = peer.asked.take()?;
         Some(BootstrapEvent::PromiseRequested {
             from: broker,
             promise,
-            round,
+            ballot,
         })
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use model::GroupId;
 
-use crate::forming::PromiseRound;
+use crate::forming::PromiseBallot;
 use crate::{
     GossipedLoad, GroupLeadership, Hello, MembershipStatus, PeerReply, PeerRequest, Promise,
 };
@@ -34,11 +34,11 @@ pub(crate) enum PeerFrame {
     HeartbeatReplies(Vec<(u64, WireOutcome)>),
     Standing {
         standing: MembershipStatus,
-        round: Option<PromiseRound>,
+        ballot: Option<PromiseBallot>,
     },
     PromiseAsked {
         promise: Promise,
-        round: PromiseRound,
+        ballot: PromiseBallot,
     },
     Leaders {
         begins: bool,

@@ -95,7 +95,7 @@ impl AppendJournal {
         disk: Arc<dyn Disk>,
         settings: AppendJournalSettings,
         runs: &Runs,
-        noted: Arc<RecordedEnds>,
+        recorded_ends: Arc<RecordedEnds>,
         ballast: Arc<Ballast>,
     ) -> Result<Self, JournalError> {
         let LeftoverJournals { outdated, current } =
@@ -108,10 +108,10 @@ impl AppendJournal {
         files::delete(&*disk, &outdated).map_err(io_error)?;
         let segments = SegmentWriter {
             disk,
-            noted,
+            recorded_ends,
             ballast,
         };
-        let covered = segments.noted.covered();
+        let covered = segments.recorded_ends.covered();
         let covered_of_last = covered.filter(|covered| covered.is_current(runs.last()));
         if !current.is_empty() || covered_of_last.is_some() {
             tracing::info!("not stopped cleanly: writing back the last appends");
@@ -120,11 +120,11 @@ impl AppendJournal {
                 tracing::error!(
                     "a power cut and damage to the append journal may have lost records acknowledged in the last 100 ms; replicas are restored from their leaders, sole replicas start with what they hold"
                 );
-                runs.doubt_all(segments.noted.logs())?;
+                runs.doubt_all(segments.recorded_ends.logs())?;
             }
         }
         if covered.is_some() {
-            segments.noted.cover(None)?;
+            segments.recorded_ends.cover(None)?;
             segments.sync_ends()?;
         }
         files::delete(&*segments.disk, &current).map_err(io_error)?;
@@ -172,7 +172,7 @@ impl AppendJournal {
         let files = self.files.lock();
         if files.freed_below <= Some(position) {
             // Fails only for a value that is too long.
-            let _ = self.segments.noted.cover(Some(position));
+            let _ = self.segments.recorded_ends.cover(Some(position));
         }
     }
 
@@ -231,8 +231,8 @@ impl AppendJournal {
 
     /// Notes that a log was removed. Its invalidated batches stay in the existing journal files until those are freed.
     pub(crate) fn note_removal(&self) {
-        let mut noted = self.of_removed.lock();
-        *noted = Some(self.mark());
+        let mut of_removed = self.of_removed.lock();
+        *of_removed = Some(self.mark());
     }
 
     /// Whether a log was removed and [`AppendJournal::free_removed`] has not returned true since.
@@ -246,9 +246,9 @@ impl AppendJournal {
             return Ok(true);
         };
         let is_freed = self.free_before(mark)?;
-        let mut noted = self.of_removed.lock();
-        noted.take_if(|latest| is_freed && *latest == mark);
-        Ok(noted.is_none())
+        let mut of_removed = self.of_removed.lock();
+        of_removed.take_if(|latest| is_freed && *latest == mark);
+        Ok(of_removed.is_none())
     }
 
     /// Thread body: frees full files until [`AppendJournal::stop`].
@@ -321,12 +321,12 @@ impl AppendJournal {
     /// Durably moves the covered position out of the oldest file before that file is deleted. Otherwise the next start
     /// would report the file as missing.
     fn uncover(&self, oldest: &StoredJournal) -> Result<(), JournalError> {
-        let noted = &self.segments.noted;
+        let recorded_ends = &self.segments.recorded_ends;
         let end = oldest.at(u64::MAX);
         let mut files = self.files.lock();
         files.freed_below = Some(end);
-        if noted.covered().is_some_and(|covered| covered < end) {
-            noted.cover(files.after_oldest())?;
+        if recorded_ends.covered().is_some_and(|covered| covered < end) {
+            recorded_ends.cover(files.after_oldest())?;
         }
         drop(files);
         self.segments.sync_ends()

@@ -96,21 +96,21 @@ impl LogDirectory {
         clock: Arc<dyn Clock>,
         settings: LogDirectorySettings,
     ) -> Result<Arc<Self>, OpenError> {
-        let noted = Arc::new(RecordedEnds::open(disk.clone())?);
+        let recorded_ends = Arc::new(RecordedEnds::open(disk.clone())?);
         let runs = Runs::open(disk.clone())?;
         let ballast = Arc::new(Ballast::open(&*disk));
         let appends = AppendJournal::open(
             disk.clone(),
             settings.append_journal,
             &runs,
-            noted.clone(),
+            recorded_ends.clone(),
             ballast.clone(),
         )?;
         // Only after the replay: the append journal belongs to the previous run.
         runs.begin()?;
         let shared = Arc::new(DirectoryContext {
             appends,
-            recorded_ends: noted,
+            recorded_ends,
             runs,
             deletions: Deletions::open(disk.clone())?,
             budget: Arc::new(SpaceBudget::of(&*disk, ballast.clone())),

@@ -112,27 +112,29 @@ impl Iterator for Dump {
 impl Dump {
     fn read_footer(&mut self) -> Result<(), DumpError> {
         let trailer = self.read_at(self.length.saturating_sub(TRAILER_BYTES)..self.length)?;
-        let place = SettledFooter::locate(self.length, &trailer).ok_or_else(|| {
+        let range = SettledFooter::locate(self.length, &trailer).ok_or_else(|| {
             self.damaged("it has no footer, or is still being written".to_owned())
         })?;
-        let footer = SettledFooter::decode(&self.read_at(place.clone())?)
+        let footer = SettledFooter::decode(&self.read_at(range.clone())?)
             .map_err(|error| self.damaged(format!("its footer: {error}")))?;
-        self.length = place.start;
+        self.length = range.start;
         self.blocks = footer.blocks.into();
         Ok(())
     }
 
     fn read_batch(&mut self) -> Result<Option<DumpedBatch>, DumpError> {
-        let room = self.length - self.position;
-        let mut bytes = vec![0; room.min(HEADER_BYTES as u64) as usize];
+        let bytes_left = self.length - self.position;
+        let mut bytes = vec![0; bytes_left.min(HEADER_BYTES as u64) as usize];
         self.fill(&mut bytes)?;
         if self.index.is_some() && bytes.iter().all(|byte| *byte == 0) {
             return Ok(None);
         }
         let header = BatchHeader::parse(&bytes).map_err(|e| self.damaged(e.to_string()))?;
         let total = header.total_bytes();
-        if total as u64 > room {
-            return Err(self.damaged(format!("the batch has {total} bytes, there are {room}")));
+        if total as u64 > bytes_left {
+            return Err(self.damaged(format!(
+                "the batch has {total} bytes, there are {bytes_left}"
+            )));
         }
         let mut body = vec![0; total - HEADER_BYTES];
         self.fill(&mut body)?;
@@ -189,9 +191,9 @@ impl Dump {
         })
     }
 
-    fn read_at(&mut self, place: Range<u64>) -> Result<Vec<u8>, DumpError> {
-        let mut bytes = vec![0; (place.end - place.start) as usize];
-        self.seek(place.start)?;
+    fn read_at(&mut self, range: Range<u64>) -> Result<Vec<u8>, DumpError> {
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        self.seek(range.start)?;
         self.fill(&mut bytes).map(|()| bytes)
     }
 

@@ -14,9 +14,9 @@ use crate::settled::file::FILLER;
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchedBatches {
-    /// Runs of whole, contiguous batches.
+    /// Spans of whole, contiguous batches.
     pub batches: Vec<Bytes>,
-    /// The file location of each run; `None` if it is only in memory.
+    /// The file location of each span; `None` if it is only in memory.
     pub files: Vec<Option<FilePart>>,
     /// The offset for the next read.
     pub next_offset: Offset,
@@ -45,21 +45,21 @@ impl FetchedBatches {
         }
         let mut aborted = mem::take(&mut self.aborted);
         aborted.sort_unstable_by_key(|range| (range.producer, range.marker_offset));
-        let runs = mem::take(&mut self.batches)
+        let spans = mem::take(&mut self.batches)
             .into_iter()
             .zip(mem::take(&mut self.files));
         self.bytes = 0;
-        for (run, file) in runs {
+        for (span, file) in spans {
             let mut kept = 0..0;
-            while let Some(Ok(header)) = run.get(kept.end..).map(BatchHeader::parse) {
-                let next = run.len().min(kept.end + header.total_bytes());
+            while let Some(Ok(header)) = span.get(kept.end..).map(BatchHeader::parse) {
+                let next = span.len().min(kept.end + header.total_bytes());
                 if header.is_marker() || is_aborted(&header, &aborted) {
-                    self.push_part(&run, file.as_ref(), kept.clone());
+                    self.push_part(&span, file.as_ref(), kept.clone());
                     kept.start = next;
                 }
                 kept.end = next;
             }
-            self.push_part(&run, file.as_ref(), kept);
+            self.push_part(&span, file.as_ref(), kept);
         }
     }
 
@@ -69,10 +69,10 @@ impl FetchedBatches {
         let is_filler = |header: &BatchHeader| {
             header.is_marker() && header.producer().map(|it| it.id) == Some(FILLER.producer.id)
         };
-        // Only settled files have a filler. A run with a file location is from a segment, and may not be paged in.
+        // Only settled files have a filler. A span with a file location is from a segment, and may not be paged in.
         let may_have = self.has_transactions && matches!(self.files.last(), Some(None));
-        let run = self.batches.last().filter(|_| may_have);
-        let last = run.and_then(|run| Batch::split_all(run.clone()).last());
+        let span = self.batches.last().filter(|_| may_have);
+        let last = span.and_then(|span| Batch::split_all(span.clone()).last());
         let has_filler = last.is_some_and(|batch| is_filler(batch.header()));
         // A read of settled files has no other marker and no aborted batch, so this removes only the filler.
         if has_filler {
@@ -81,14 +81,14 @@ impl FetchedBatches {
         has_filler
     }
 
-    fn push_part(&mut self, run: &Bytes, file: Option<&FilePart>, part: Range<usize>) {
+    fn push_part(&mut self, span: &Bytes, file: Option<&FilePart>, part: Range<usize>) {
         if !part.is_empty() {
             self.bytes += part.len();
             self.files.push(file.map(|file| FilePart {
                 position: file.position + part.start as u64,
                 ..file.clone()
             }));
-            self.batches.push(run.slice(part));
+            self.batches.push(span.slice(part));
         }
     }
 }

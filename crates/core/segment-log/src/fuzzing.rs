@@ -31,9 +31,9 @@ pub fn small_files(bytes: &[u8]) -> usize {
         assert_eq!(terms.encode(), bytes);
         sound += 1;
     }
-    if let Ok((facts, index)) = SparseIndex::decode(bytes) {
-        let again = SparseIndex::decode(&index.encode(&facts));
-        assert_eq!(again, Ok((facts, index)));
+    if let Ok((summary, index)) = SparseIndex::decode(bytes) {
+        let again = SparseIndex::decode(&index.encode(&summary));
+        assert_eq!(again, Ok((summary, index)));
         sound += 1;
     }
     if let Ok(manifest) = SettledManifest::decode(bytes) {

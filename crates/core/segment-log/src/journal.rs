@@ -314,10 +314,10 @@ fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<Rewritte
 fn rewrite_in_place(disk: &dyn Disk, path: &Path, sound: &[u8]) -> io::Result<RewrittenJournal> {
     let file = disk.open(path)?;
     let end = sound.len() as u64;
-    let behind = vec![0; file.length().saturating_sub(end) as usize];
+    let zeros = vec![0; file.length().saturating_sub(end) as usize];
     file.write_at(
         FilePosition::ZERO,
-        &[IoSlice::new(sound), IoSlice::new(&behind)],
+        &[IoSlice::new(sound), IoSlice::new(&zeros)],
     )?;
     file.sync()?;
     Ok(RewrittenJournal { file, end })
@@ -339,9 +339,9 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<ReplayedJournal, Journ
     {
         let Some(KeyedFrame { records, length }) = valid_frame(rest) else {
             // Each frame is synced before the next is written, so a bad frame followed by another is not a torn tail.
-            let behind = rest.get(1..).unwrap_or_default();
-            let begins_behind = behind.windows(MAGIC.len()).any(|bytes| bytes == MAGIC);
-            if at == 0 || begins_behind {
+            let after = rest.get(1..).unwrap_or_default();
+            let has_successor = after.windows(MAGIC.len()).any(|bytes| bytes == MAGIC);
+            if at == 0 || has_successor {
                 return Err(JournalDamaged {
                     file: path.to_owned(),
                     byte: at as u64,

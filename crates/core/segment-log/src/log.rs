@@ -319,12 +319,18 @@ impl Log {
     /// The first index of each segment, ascending.
     pub fn segment_bases(&self) -> Vec<LogIndex> {
         let state = self.inner.state.lock();
-        state.facts().map(|facts| facts.name.base_index).collect()
+        state
+            .summaries()
+            .map(|summary| summary.name.base_index)
+            .collect()
     }
 
     /// The first index of the last segment; `None` where there is no segment.
     pub fn last_base(&self) -> Option<LogIndex> {
         let state = self.inner.state.lock();
-        state.facts().next_back().map(|facts| facts.name.base_index)
+        state
+            .summaries()
+            .next_back()
+            .map(|summary| summary.name.base_index)
     }
 }

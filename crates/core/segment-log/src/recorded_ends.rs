@@ -15,7 +15,7 @@ use crate::journal::{JournalError, KEY_BYTES_MAX, KeyedJournal, Values};
 use crate::planted::{self, Bug};
 use crate::small_file::PayloadReader;
 
-pub(crate) const NOTED_ENDS_FILE: &str = "noted-ends";
+pub(crate) const RECORDED_ENDS_FILE: &str = "noted-ends";
 /// The key of the covered position. It cannot collide with a log's key, because no path begins with a zero byte.
 pub(crate) const COVERED_KEY: &[u8] = b"\0appends";
 
@@ -55,7 +55,7 @@ pub(crate) struct RecordedEnds {
 
 impl RecordedEnds {
     pub(crate) fn open(disk: Arc<dyn Disk>) -> Result<Self, JournalError> {
-        let (journal, latest) = KeyedJournal::open(disk, Path::new(NOTED_ENDS_FILE))?;
+        let (journal, latest) = KeyedJournal::open(disk, Path::new(RECORDED_ENDS_FILE))?;
         Ok(Self {
             journal,
             latest: Mutex::new(latest),
@@ -94,19 +94,19 @@ impl RecordedEnds {
     /// Durably lowers a recorded end, before bytes above it change. `None` removes the log. On error the old end
     /// remains.
     pub(crate) fn lower(&self, log: &Path, end: Option<EndPosition>) -> Result<(), JournalError> {
-        let Some(noted) = self.of(log) else {
+        let Some(recorded) = self.of(log) else {
             return Ok(());
         };
         match end {
             Some(_) if planted::has(Bug::KeepNotedEnd) => return Ok(()),
-            Some(end) if noted <= end => return Ok(()),
+            Some(end) if recorded <= end => return Ok(()),
             Some(end) => self.record(log, end)?,
             None => self.put(key(log), Vec::new())?,
         }
         self.journal.sync().inspect_err(|_| {
             // Restore the old end, or a retry would assume that it is lowered although the file may disagree. This
             // cannot fail, because an existing key is never too long.
-            let _ = self.record(log, noted);
+            let _ = self.record(log, recorded);
         })
     }
 
@@ -146,27 +146,27 @@ mod tests {
     fn an_end_that_could_not_be_lowered_is_lowered_by_a_retry() {
         for forgets in [false, true] {
             let disk = SimulatedDisk::new(1);
-            let noted = RecordedEnds::open(disk.mount()).unwrap();
+            let recorded = RecordedEnds::open(disk.mount()).unwrap();
             let log = Path::new("log");
             let end = |index| EndPosition {
                 index: LogIndex::new(index),
                 offset: Offset::new(index),
             };
-            noted.record(log, end(200)).unwrap();
-            noted.sync().unwrap();
+            recorded.record(log, end(200)).unwrap();
+            recorded.sync().unwrap();
             disk.set_capacity(1);
             // Use up the preallocated space.
             for other in 0_u64.. {
                 let path = format!("{other:060}");
-                noted.record(Path::new(&path), end(1)).unwrap();
-                if noted.sync().is_err() {
+                recorded.record(Path::new(&path), end(1)).unwrap();
+                if recorded.sync().is_err() {
                     break;
                 }
             }
             let lower = (!forgets).then(|| end(100));
-            assert!(noted.lower(log, lower).is_err());
+            assert!(recorded.lower(log, lower).is_err());
             disk.set_capacity(1 << 30);
-            noted.lower(log, lower).unwrap();
+            recorded.lower(log, lower).unwrap();
             disk.crash();
             let found = RecordedEnds::open(disk.mount()).unwrap().of(log);
             assert_eq!(found, lower);

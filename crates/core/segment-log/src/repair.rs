@@ -15,9 +15,9 @@
 //!
 //! ```text
 //! survey ── which files exist, which must exist, where each one ends
-//!   └─ runs ── the valid batches of one file, and their log indexes
+//!   └─ spans ── the contiguous valid batches of one file, and their log indexes
 //!        └─ resync ── where valid batches resume after damage
-//! rebuild ── a new file from old runs and copied entries     serve ── reads valid entries for other replicas
+//! rebuild ── a new file from old spans and copied entries     serve ── reads valid entries for other replicas
 //! ```
 //!
 //! This module does not deal with peers; the caller decides which replica to trust.
@@ -76,7 +76,7 @@ pub struct LogRepair {
     settings: LogSettings,
     start: Option<StoredLogStart>,
     terms: TermTable,
-    noted: Option<EndPosition>,
+    recorded: Option<EndPosition>,
     /// Why the start file or the term table cannot be read.
     lost_start: Option<String>,
     lost_terms: Option<String>,
@@ -101,7 +101,7 @@ impl LogRepair {
         suspects: &[PathBuf],
     ) -> Result<Self, RepairError> {
         let mut repair = Self {
-            noted: None,
+            recorded: None,
             shared,
             path: path.to_owned(),
             settings,
@@ -117,7 +117,7 @@ impl LogRepair {
         };
         // For a failed log, the append journal may hold data that the disk lacks.
         repair.shared.appends.replay_and_invalidate(path)?;
-        repair.noted = repair.shared.recorded_ends.of(path);
+        repair.recorded = repair.shared.recorded_ends.of(path);
         repair.read_small_files()?;
         repair.doubt_snapshot(suspects);
         repair.survey(suspects)?;
@@ -152,7 +152,10 @@ impl LogRepair {
 
     /// The missing ranges, ascending. Empty while the term table is lost, because they cannot be determined.
     pub fn missing(&self) -> Vec<MissingRange> {
-        let ranges = self.segments.iter().flat_map(|piece| piece.missing(self));
+        let ranges = self
+            .segments
+            .iter()
+            .flat_map(|segment| segment.missing(self));
         ranges.collect()
     }
 
@@ -192,14 +195,16 @@ impl LogRepair {
 
     /// End index of the entries that are known or must be assumed to be durable.
     pub fn durable_index(&self) -> LogIndex {
-        let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
+        let recorded = self
+            .recorded
+            .map_or(LogIndex::ZERO, |recorded| recorded.index);
         let reached = self.reached.unwrap_or(LogIndex::ZERO);
-        noted.max(reached).max(self.first_index())
+        recorded.max(reached).max(self.first_index())
     }
 
     /// End index of all entries, present or missing.
     pub fn end_index(&self) -> LogIndex {
-        let last = self.segments.last().map(|piece| piece.end_index(self));
+        let last = self.segments.last().map(|segment| segment.end_index(self));
         last.unwrap_or(LogIndex::ZERO).max(self.durable_index())
     }
 

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! SalvageDirectory ── the recorded ends, and the append journal as an overlay of the segment files
-//!   └─ LogSalvage ─── one log as it will be: valid runs, corrected batches, gaps
+//!   └─ LogSalvage ─── one log as it will be: valid batches, corrected batches, gaps
 //! DirectoryRewrite ── replaces files, all or none, and keeps the old ones in `damaged/<number>/`
 //! ```
 
@@ -29,7 +29,7 @@ use crate::append_journal::{
 };
 use crate::disk::{Disk, durable};
 use crate::journal::{self, JournalError, Values};
-use crate::recorded_ends::{COVERED_KEY, EndPosition, NOTED_ENDS_FILE, key};
+use crate::recorded_ends::{COVERED_KEY, EndPosition, RECORDED_ENDS_FILE, key};
 use crate::runs::{RUNS_FILE, last_run};
 use source::SegmentPatches;
 
@@ -149,7 +149,7 @@ impl SalvageDirectory {
         disk: Arc<dyn Disk>,
         is_wanted: &dyn Fn(&Path) -> bool,
     ) -> Result<Self, SalvageError> {
-        let ends = SalvagedJournal::read(&*disk, Path::new(NOTED_ENDS_FILE))?;
+        let ends = SalvagedJournal::read(&*disk, Path::new(RECORDED_ENDS_FILE))?;
         let io = SalvageError::at(Path::new(""));
         // Earlier versions did not keep the runs journal, so its absence is no fault.
         let runs = match disk.exists(Path::new(RUNS_FILE)).map_err(&io)? {
@@ -240,7 +240,7 @@ impl SalvageDirectory {
             log.add_to(&mut rewrite);
         }
         self.ends.values.remove(COVERED_KEY);
-        rewrite.replace(NOTED_ENDS_FILE, self.ends.encode());
+        rewrite.replace(RECORDED_ENDS_FILE, self.ends.encode());
         if self.runs.fault.is_some() {
             rewrite.replace(RUNS_FILE, self.runs.encode());
         }

@@ -20,7 +20,7 @@ pub(crate) use summary::SegmentSummary;
 /// The segment being appended to. Only truncation reverses [`ActiveSegment::seal`].
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
-    pub(crate) facts: SegmentSummary,
+    pub(crate) summary: SegmentSummary,
     pub(crate) index: SparseIndex,
     pub(crate) file: Arc<SegmentFile>,
 }
@@ -28,23 +28,23 @@ pub(crate) struct ActiveSegment {
 /// A full segment: nothing is ever added to it.
 #[derive(Clone, Debug)]
 pub(crate) struct SealedSegment {
-    pub(crate) facts: SegmentSummary,
+    pub(crate) summary: SegmentSummary,
     pub(crate) file: Arc<SegmentFile>,
 }
 
 impl ActiveSegment {
     /// Accounts for a batch appended at the end, and returns its position.
     pub(crate) fn record_append(&mut self, batch: &Batch, now: Timestamp, interval: u64) -> u64 {
-        let position = self.facts.bytes;
+        let position = self.summary.bytes;
         let aborted = AbortedRange::ended_by(batch);
         self.index
-            .count(&mut self.facts, batch.header(), aborted, interval);
-        self.facts.first_append = self.facts.first_append.or(Some(now));
+            .count(&mut self.summary, batch.header(), aborted, interval);
+        self.summary.first_append = self.summary.first_append.or(Some(now));
         // Internal entries, such as those of elections or of a queue over this topic, must not keep records from
         // ageing.
-        let has_offsets = self.facts.end_offset > self.facts.name.base_offset;
+        let has_offsets = self.summary.end_offset > self.summary.name.base_offset;
         if !has_offsets || !batch.header().is_internal() {
-            self.facts.last_append = Some(now);
+            self.summary.last_append = Some(now);
         }
         position
     }
@@ -53,7 +53,7 @@ impl ActiveSegment {
     pub(crate) fn seal(self) -> SealedSegment {
         self.file.keep_index(self.index);
         SealedSegment {
-            facts: self.facts,
+            summary: self.summary,
             file: self.file,
         }
     }

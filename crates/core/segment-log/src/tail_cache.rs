@@ -56,7 +56,7 @@ pub(crate) struct TailCache {
     /// even if they were released from this cache.
     recent: Option<[Offset; 2]>,
     /// The number of entries in the newer generation. A new one begins once this reaches half of the header limit.
-    run_entries: usize,
+    newer_entries: usize,
 }
 
 impl TailCache {
@@ -78,11 +78,11 @@ impl TailCache {
     }
 
     pub(crate) fn push(&mut self, batch: Batch) {
-        if self.run_entries == 0 {
+        if self.newer_entries == 0 {
             let base = batch.header().base_offset();
             self.recent = Some([self.recent.map_or(base, |[_, newer]| newer), base]);
         }
-        self.run_entries += 1;
+        self.newer_entries += 1;
         self.batch_bytes += batch.total_bytes() as u64;
         self.entries.push_back(CachedEntry {
             header: *batch.header(),
@@ -114,9 +114,9 @@ impl TailCache {
     /// Evicts the entries below `end`, which must be written.
     pub(crate) fn release(&mut self, end: LogIndex) {
         while self.first < end
-            && let Some(gone) = self.entries.pop_front()
+            && let Some(evicted) = self.entries.pop_front()
         {
-            self.batch_bytes -= bytes_of(&gone);
+            self.batch_bytes -= bytes_of(&evicted);
             self.stripped = self.stripped.saturating_sub(1);
             self.first = self.first.next();
         }
@@ -134,8 +134,8 @@ impl TailCache {
         }
         let excess = self.entries.len().saturating_sub(limits.headers_max);
         self.release(self.first.plus(excess as u64).min(written_end));
-        if self.run_entries >= limits.headers_max / 2 {
-            self.run_entries = 0;
+        if self.newer_entries >= limits.headers_max / 2 {
+            self.newer_entries = 0;
         }
         // Shrink a large buffer left by a burst, or by a time when fewer logs shared the limit.
         if self.entries.capacity() > 4 * limits.headers_max {

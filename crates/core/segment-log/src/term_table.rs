@@ -57,17 +57,17 @@ impl TermTable {
 
     /// The term that the entry at `index` must have; `None` below the first.
     pub(crate) fn term_at(&self, index: LogIndex) -> Option<Term> {
-        let behind = self.starts.partition_point(|start| start.index <= index);
+        let after = self.starts.partition_point(|start| start.index <= index);
         self.starts
-            .get(behind.checked_sub(1)?)
+            .get(after.checked_sub(1)?)
             .map(|start| start.term)
     }
 
     /// The term of the record at `offset`, or of the next one; `None` below the first.
     pub(crate) fn term_of(&self, offset: Offset) -> Option<Term> {
-        let behind = self.starts.partition_point(|start| start.offset <= offset);
+        let after = self.starts.partition_point(|start| start.offset <= offset);
         self.starts
-            .get(behind.checked_sub(1)?)
+            .get(after.checked_sub(1)?)
             .map(|start| start.term)
     }
 
@@ -77,11 +77,11 @@ impl TermTable {
     /// Even if older terms were purged, a consumer that read up to an offset in some term never gets an earlier end for
     /// that term or a later one. Source: Kafka's `LeaderEpochFileCache.endOffsetFor`.
     pub(crate) fn end_of(&self, wanted: Term, log_end: Offset) -> Option<TermEnd> {
-        let behind = self.starts.partition_point(|start| start.term <= wanted);
-        let last = behind.checked_sub(1).and_then(|at| self.starts.get(at));
+        let after = self.starts.partition_point(|start| start.term <= wanted);
+        let last = after.checked_sub(1).and_then(|at| self.starts.get(at));
         // For a purged term, report the start of the first known term, which is an upper bound on its end.
         let term = last.map_or(wanted, |start| start.term);
-        let end = match self.starts.get(behind) {
+        let end = match self.starts.get(after) {
             Some(next) => next.offset,
             None if last.is_some_and(|start| start.term == wanted) => log_end,
             None => return None,
@@ -105,8 +105,8 @@ impl TermTable {
 
     /// Removes terms that end at or below `first`.
     pub(crate) fn trim(&mut self, first: LogIndex) {
-        let behind = self.starts.partition_point(|start| start.index <= first);
-        self.starts.drain(..behind.saturating_sub(1));
+        let after = self.starts.partition_point(|start| start.index <= first);
+        self.starts.drain(..after.saturating_sub(1));
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {

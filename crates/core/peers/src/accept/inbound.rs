@@ -199,22 +199,22 @@ fn take(
                 deliver(shared, hello, replies, number, request);
             }
         }
-        PeerFrame::Standing { standing, round } => {
+        PeerFrame::Standing { standing, ballot } => {
             hello.standing = standing;
             shared.check_peer(hello).map_err(InboundEnd::Refused)?;
-            shared.record_status(hello, round);
+            shared.record_status(hello, ballot);
             // Send the gossip again, because the peer dropped whatever reached it before it was a member.
             if is_of_my_cluster(shared, hello) && shared.leaders.repeat(hello.broker) {
                 link.outbox.gossip();
             }
         }
-        PeerFrame::PromiseAsked { promise, round } => match shared.standing() {
+        PeerFrame::PromiseAsked { promise, ballot } => match shared.standing() {
             // This broker has finished bootstrap, so it replies with its membership directly.
-            MembershipStatus::Member(_) => shared.answer(hello.broker, round),
+            MembershipStatus::Member(_) => shared.answer(hello.broker, ballot),
             MembershipStatus::Empty | MembershipStatus::Promised(_) => {
                 shared
                     .roster
-                    .record_promise_request(hello.broker, promise, round);
+                    .record_promise_request(hello.broker, promise, ballot);
             }
         },
         PeerFrame::Leaders { begins, leaders } => {

@@ -104,10 +104,12 @@ impl BootstrapDriver<'_> {
                 match action {
                     BootstrapAction::Persist(standing) => self.keep(standing)?,
                     BootstrapAction::Broadcast => self.network.broadcast_status(forming.standing()),
-                    BootstrapAction::RequestPromise { to, promise, round } => {
-                        self.network.request_promise(to, promise, round)
-                    }
-                    BootstrapAction::Answer { to, round } => self.network.answer(to, round),
+                    BootstrapAction::RequestPromise {
+                        to,
+                        promise,
+                        ballot,
+                    } => self.network.request_promise(to, promise, ballot),
+                    BootstrapAction::Answer { to, ballot } => self.network.answer(to, ballot),
                     BootstrapAction::RequestReplicaId { through, .. } => {
                         asking = Some(Box::pin(ask_replica(self.network, self.joining, through)));
                     }

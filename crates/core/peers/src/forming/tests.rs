@@ -16,28 +16,42 @@ enum Flying {
         from: u32,
         disk: u32,
         kept: Kept,
-        round: Option<PromiseRound>,
+        ballot: Option<PromiseBallot>,
     },
     Ask {
         to: u32,
-        promise: (ClusterId, u32),
-        round: PromiseRound,
+        cluster: ClusterId,
+        initial_brokers: u32,
+        ballot: PromiseBallot,
     },
 }
 
 /// A `MembershipStatus` in a form that can be ordered.
-type Kept = (Option<ClusterId>, Option<u64>, Option<u32>);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Kept {
+    cluster: Option<ClusterId>,
+    replica: Option<u64>,
+    initial_brokers: Option<u32>,
+}
 
 fn pack(standing: MembershipStatus) -> Kept {
     match standing {
-        MembershipStatus::Empty => (None, None, None),
-        MembershipStatus::Promised(p) => (Some(p.cluster), None, Some(p.initial_brokers)),
-        MembershipStatus::Member(m) => (Some(m.cluster), Some(m.replica.get()), m.initial_brokers),
+        MembershipStatus::Empty => Kept::default(),
+        MembershipStatus::Promised(p) => Kept {
+            cluster: Some(p.cluster),
+            replica: None,
+            initial_brokers: Some(p.initial_brokers),
+        },
+        MembershipStatus::Member(m) => Kept {
+            cluster: Some(m.cluster),
+            replica: Some(m.replica.get()),
+            initial_brokers: m.initial_brokers,
+        },
     }
 }
 
 fn unpack(kept: Kept) -> MembershipStatus {
-    match kept {
+    match (kept.cluster, kept.replica, kept.initial_brokers) {
         (Some(cluster), Some(replica), initial_brokers) => {
             MembershipStatus::Member(ClusterMembership {
                 cluster,
@@ -56,13 +70,19 @@ fn unpack(kept: Kept) -> MembershipStatus {
 #[derive(Clone, Debug)]
 struct Broker {
     disk: u32,
-    sitting: u64,
+    start_counter: u64,
     kept: MembershipStatus,
     machine: ClusterBootstrap,
-    /// Each sender's disk and last answered round, as in the roster.
-    answered: BTreeMap<u32, (u32, Option<PromiseRound>)>,
+    /// The last answer of each sender, as in the roster.
+    answered: BTreeMap<u32, LastAnswer>,
     done: Option<ClusterMembership>,
     asks: Option<ClusterId>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LastAnswer {
+    disk: u32,
+    ballot: Option<PromiseBallot>,
 }
 
 #[derive(Clone, Debug)]
@@ -84,7 +104,7 @@ fn id(number: u32, disk: u32) -> ClusterId {
 fn machine(
     number: u32,
     disk: u32,
-    sitting: u64,
+    start_counter: u64,
     initial: u32,
     kept: MembershipStatus,
 ) -> ClusterBootstrap {
@@ -93,7 +113,7 @@ fn machine(
         initial_brokers: initial,
         standing: kept,
         fresh: id(number, disk),
-        start_counter: sitting,
+        start_counter,
     })
 }
 
@@ -101,7 +121,7 @@ impl World {
     fn new(brokers: u32, initial: u32) -> Self {
         let broker = |number| Broker {
             disk: 0,
-            sitting: 1,
+            start_counter: 1,
             kept: MembershipStatus::Empty,
             machine: machine(number, 0, 1, initial, MembershipStatus::Empty),
             answered: BTreeMap::new(),
@@ -142,14 +162,21 @@ impl World {
                 broker.kept = standing;
             }
             BootstrapAction::Broadcast => self.send_status(number, None, None),
-            BootstrapAction::Answer { to, round } => {
-                self.send_status(number, Some(to.get()), Some(round))
+            BootstrapAction::Answer { to, ballot } => {
+                self.send_status(number, Some(to.get()), Some(ballot))
             }
-            BootstrapAction::RequestPromise { to, promise, round } => {
+            BootstrapAction::RequestPromise {
+                to,
+                promise,
+                ballot,
+            } => {
                 assert_eq!(promise.initial_brokers, initial);
-                let promise = (promise.cluster, promise.initial_brokers);
-                let to = to.get();
-                self.flying.insert(Flying::Ask { to, promise, round });
+                self.flying.insert(Flying::Ask {
+                    to: to.get(),
+                    cluster: promise.cluster,
+                    initial_brokers: promise.initial_brokers,
+                    ballot,
+                });
             }
             BootstrapAction::RequestReplicaId { cluster, .. } => broker.asks = Some(cluster),
             BootstrapAction::Done(member) => {
@@ -163,7 +190,7 @@ impl World {
         }
     }
 
-    fn send_status(&mut self, from: u32, to: Option<u32>, round: Option<PromiseRound>) {
+    fn send_status(&mut self, from: u32, to: Option<u32>, ballot: Option<PromiseBallot>) {
         let broker = &self.brokers[from as usize];
         let disk = broker.disk;
         let kept = pack(broker.kept);
@@ -175,13 +202,13 @@ impl World {
                     disk,
 
                     kept,
-                    round,
+                    ballot,
                 });
             }
         }
         if let Some(only) = to {
             self.flying
-                .retain(|m| !matches!(m, Flying::View { to, from: f, round: r, .. } if *f == from && *r == round && round.is_some() && *to != only));
+                .retain(|m| !matches!(m, Flying::View { to, from: f, ballot: r, .. } if *f == from && *r == ballot && ballot.is_some() && *to != only));
         }
     }
 
@@ -192,25 +219,29 @@ impl World {
                 from,
                 disk,
                 kept,
-                round,
+                ballot,
                 ..
             } => {
                 // A message from a lost disk is dropped with its stream.
                 if self.brokers[*from as usize].disk != *disk {
                     return;
                 }
+                let unanswered = LastAnswer {
+                    disk: *disk,
+                    ballot: None,
+                };
                 let entry = self.brokers[*to as usize]
                     .answered
                     .entry(*from)
-                    .or_insert((*disk, None));
-                if entry.0 != *disk {
-                    *entry = (*disk, None);
+                    .or_insert(unanswered);
+                if entry.disk != *disk {
+                    *entry = unanswered;
                 }
-                entry.1 = round.or(entry.1);
+                entry.ballot = ballot.or(entry.ballot);
                 let view = PeerView {
                     standing: unpack(*kept),
                     initial_brokers: self.initial,
-                    answered: entry.1,
+                    answered: entry.ballot,
                 };
                 self.step(
                     *to,
@@ -218,14 +249,19 @@ impl World {
                     crash_after,
                 );
             }
-            Flying::Ask { to, promise, round } => {
+            Flying::Ask {
+                to,
+                cluster,
+                initial_brokers,
+                ballot,
+            } => {
                 let event = BootstrapEvent::PromiseRequested {
                     from: FOUNDER,
                     promise: Promise {
-                        cluster: promise.0,
-                        initial_brokers: promise.1,
+                        cluster: *cluster,
+                        initial_brokers: *initial_brokers,
                     },
-                    round: *round,
+                    ballot: *ballot,
                 };
                 self.step(*to, event, crash_after);
             }
@@ -249,8 +285,14 @@ impl World {
     fn restart(&mut self, number: u32) {
         let initial = self.initial;
         let broker = &mut self.brokers[number as usize];
-        broker.sitting += 1;
-        broker.machine = machine(number, broker.disk, broker.sitting, initial, broker.kept);
+        broker.start_counter += 1;
+        broker.machine = machine(
+            number,
+            broker.disk,
+            broker.start_counter,
+            initial,
+            broker.kept,
+        );
         broker.answered.clear();
         broker.asks = None;
         broker.done = None;
@@ -283,8 +325,8 @@ impl World {
         assert!(all.map(|m| m.replica).all(|r| replicas.insert(r)));
     }
 
-    /// Delivers all messages without faults until every broker is a member, for at most 40 rounds.
-    fn settle(&mut self) {
+    /// Delivers all messages without faults until every broker is a member, for at most 40 passes.
+    fn converge(&mut self) {
         for _ in 0..40 {
             if self.brokers.iter().all(|broker| broker.done.is_some()) {
                 return;
@@ -383,7 +425,7 @@ fn whatever_happens_one_cluster_forms_once_all_are_up() {
     for seed in seeds(2_000) {
         let run = || {
             let mut world = chaos(seed, false);
-            world.settle();
+            world.converge();
             for (number, broker) in world.brokers.iter().enumerate() {
                 assert!(
                     broker.done.is_some(),
@@ -406,7 +448,7 @@ fn whatever_happens_one_cluster_forms_once_all_are_up() {
 #[test]
 fn a_lost_disk_makes_no_second_cluster_and_no_second_owner_of_a_replica_id() {
     for seed in seeds(2_000) {
-        let result = std::panic::catch_unwind(|| chaos(seed, true).settle());
+        let result = std::panic::catch_unwind(|| chaos(seed, true).converge());
         assert!(result.is_ok(), "STRAND_FORMING_SEED={seed}");
     }
 }
@@ -423,10 +465,10 @@ fn two_brokers_form_one_cluster_in_a_thousand_states_of_the_world_with_crashes_a
             continue;
         }
         world.check();
-        let mut settled = world.clone();
-        settled.settle();
+        let mut converged = world.clone();
+        converged.converge();
         assert!(
-            settled.brokers.iter().all(|b| b.done.is_some()),
+            converged.brokers.iter().all(|b| b.done.is_some()),
             "{world:?}"
         );
         let crash_points = |crashes| {

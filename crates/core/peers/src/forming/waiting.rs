@@ -83,7 +83,7 @@ impl ClusterBootstrap {
         };
         match self.me.standing.cluster() {
             Some(ours) if ours == theirs => {
-                let answered = view.answered == Some(self.current_round());
+                let answered = view.answered == Some(self.current_ballot());
                 (self.me.broker == FOUNDER && !answered)
                     .then(|| format!("broker {broker} has not confirmed its promise yet"))
             }

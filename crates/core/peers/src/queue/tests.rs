@@ -11,7 +11,7 @@ type Reply = oneshot::Receiver<Result<PeerReply, PeerCallError>>;
 struct Test {
     queue: PeerQueue,
     replies: HashMap<u64, Reply>,
-    room: HashMap<u64, oneshot::Receiver<()>>,
+    admissions: HashMap<u64, oneshot::Receiver<()>>,
 }
 
 impl Test {
@@ -19,7 +19,7 @@ impl Test {
         Self {
             queue: PeerQueue::new(queue_bytes_max, group_bytes_max),
             replies: HashMap::new(),
-            room: HashMap::new(),
+            admissions: HashMap::new(),
         }
     }
 
@@ -33,7 +33,7 @@ impl Test {
         let (sender, reply) = oneshot::channel();
         let PushedRequest { number, admission } = self.queue.push(TO, request, sender);
         self.replies.insert(number, reply);
-        self.room
+        self.admissions
             .extend(admission.map(|admission| (number, admission)));
         number
     }
@@ -42,9 +42,9 @@ impl Test {
         self.push(group, RequestKind::Append, bytes)
     }
 
-    fn has_room(&mut self, number: u64) -> bool {
-        let room = self.room.get_mut(&number);
-        room.is_none_or(|room| room.try_recv().is_ok())
+    fn is_admitted(&mut self, number: u64) -> bool {
+        let admission = self.admissions.get_mut(&number);
+        admission.is_none_or(|admission| admission.try_recv().is_ok())
     }
 
     fn turn(&mut self) -> Vec<u64> {
@@ -75,7 +75,7 @@ fn urgent_requests_bypass_the_limit_and_heartbeats_are_batched() {
     test.append(1, 100);
     let vote = test.push(1, RequestKind::Vote, 50);
     let beats = [1, 2].map(|group| test.push(group, RequestKind::Heartbeat, 50));
-    assert!(test.has_room(vote) && test.has_room(beats[0]));
+    assert!(test.is_admitted(vote) && test.is_admitted(beats[0]));
     assert_eq!(
         test.queue.next_urgent().map(|(number, _)| number),
         Some(vote)
@@ -96,11 +96,11 @@ fn beyond_the_limit_requests_wait_in_order_and_a_large_one_is_not_overtaken() {
     let first = test.append(1, 200);
     let large = test.append(2, 200);
     let small = test.append(3, 10);
-    assert!(test.has_room(first));
-    assert!(!test.has_room(large) && !test.has_room(small));
+    assert!(test.is_admitted(first));
+    assert!(!test.is_admitted(large) && !test.is_admitted(small));
     test.turn();
     test.answer(first);
-    assert!(test.has_room(large) && test.has_room(small));
+    assert!(test.is_admitted(large) && test.is_admitted(small));
     assert_eq!(test.queue.held_bytes(), 210);
 }
 
@@ -108,24 +108,24 @@ fn beyond_the_limit_requests_wait_in_order_and_a_large_one_is_not_overtaken() {
 fn a_group_at_its_share_holds_back_no_other() {
     let mut test = Test::new(1_000, 300);
     let hung: Vec<_> = (0..5).map(|_| test.append(1, 100)).collect();
-    assert!(test.has_room(hung[2]) && !test.has_room(hung[3]));
+    assert!(test.is_admitted(hung[2]) && !test.is_admitted(hung[3]));
     let other = test.append(2, 250);
-    assert!(test.has_room(other));
+    assert!(test.is_admitted(other));
     while !test.turn().is_empty() {}
     test.answer(hung[0]);
-    assert!(test.has_room(hung[3]) && !test.has_room(hung[4]));
+    assert!(test.is_admitted(hung[3]) && !test.is_admitted(hung[4]));
 }
 
 #[test]
 fn a_single_request_above_the_bound_passes_alone() {
     let mut test = Test::new(100, 50);
     let large = test.append(1, 5_000);
-    assert!(test.has_room(large));
+    assert!(test.is_admitted(large));
     assert_eq!(test.turn(), [large]);
     let next = test.append(2, 1);
-    assert!(!test.has_room(next));
+    assert!(!test.is_admitted(next));
     test.answer(large);
-    assert!(test.has_room(next));
+    assert!(test.is_admitted(next));
 }
 
 #[test]
@@ -134,16 +134,16 @@ fn cancelling_a_request_frees_capacity_in_every_state() {
     let sent = test.append(1, 100);
     test.turn();
     let waiting = test.append(2, 100);
-    let behind = test.append(3, 100);
+    let later = test.append(3, 100);
     assert_eq!(test.queue.forget(waiting), Some(false));
-    assert!(!test.has_room(behind));
+    assert!(!test.is_admitted(later));
     assert_eq!(test.queue.forget(sent), Some(true));
-    assert!(test.has_room(behind));
+    assert!(test.is_admitted(later));
     // Queued, and not sent.
-    assert_eq!(test.queue.forget(behind), Some(false));
+    assert_eq!(test.queue.forget(later), Some(false));
     assert_eq!(test.turn(), []);
     assert_eq!(test.queue.held_bytes(), 0);
-    assert!(test.queue.lanes.is_empty() && test.queue.items.is_empty());
+    assert!(test.queue.groups.is_empty() && test.queue.items.is_empty());
     // A late reply is ignored.
     test.answer(sent);
 }
@@ -181,9 +181,12 @@ fn a_large_service_request_waits_for_other_large_ones_but_not_for_long_polls() {
     let mut test = Test::new(4 * LIMIT, LIMIT);
     let requests = [10, LIMIT + 1, LIMIT + 1];
     let requests = requests.map(|bytes| test.push(service, RequestKind::Service, bytes));
-    assert_eq!(requests.map(|one| test.has_room(one)), [true, true, false]);
+    assert_eq!(
+        requests.map(|one| test.is_admitted(one)),
+        [true, true, false]
+    );
     let append = test.append(1, LIMIT);
-    assert!(test.has_room(append));
+    assert!(test.is_admitted(append));
     let poll = test.push(service, RequestKind::UrgentService, 10);
     assert_eq!(
         test.queue.next_urgent().map(|(number, _)| number),

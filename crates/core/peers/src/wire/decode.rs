@@ -9,7 +9,7 @@ use prost::encoding::decode_varint;
 use thiserror::Error;
 
 use super::{PeerFrame, WireOutcome};
-use crate::forming::PromiseRound;
+use crate::forming::PromiseBallot;
 use crate::{
     ClusterMembership, GossipedLoad, GroupLeadership, Hello, MembershipStatus, PeerReply,
     PeerRequest, Promise, RequestKind,
@@ -58,14 +58,17 @@ pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
         }
         Body::Standing(report) => PeerFrame::Standing {
             standing: of_standing(report.standing)?,
-            round: report.round.map(of_round),
+            ballot: report.round.map(of_ballot),
         },
         Body::PromiseAsked(asked) => PeerFrame::PromiseAsked {
             promise: Promise {
                 cluster: cluster(&asked.cluster)?,
                 initial_brokers: asked.initial_brokers,
             },
-            round: asked.round.map(of_round).ok_or(Malformed::Field("round"))?,
+            ballot: asked
+                .round
+                .map(of_ballot)
+                .ok_or(Malformed::Field("round"))?,
         },
         Body::Leaders(report) => {
             let leaders = report.leaders.into_iter().map(of_leader);
@@ -205,10 +208,10 @@ fn cluster(bytes: &[u8]) -> Result<ClusterId, Malformed> {
     Ok(ClusterId::from_bytes(bytes))
 }
 
-fn of_round(round: wire::Round) -> PromiseRound {
-    PromiseRound {
-        sitting: round.sitting,
-        number: round.number,
+fn of_ballot(ballot: wire::Round) -> PromiseBallot {
+    PromiseBallot {
+        start_counter: ballot.sitting,
+        number: ballot.number,
     }
 }
 

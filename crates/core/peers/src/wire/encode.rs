@@ -9,7 +9,7 @@ use peer_rpc::internal as wire;
 use peer_rpc::internal::frame::Body;
 
 use super::{PeerFrame, WireOutcome};
-use crate::forming::PromiseRound;
+use crate::forming::PromiseBallot;
 use crate::{GroupLeadership, Hello, MembershipStatus, PeerReply, PeerRequest};
 
 /// The protobuf field number of `entries` in `Request` and in `Reply`.
@@ -74,14 +74,14 @@ fn to_body(message: PeerFrame) -> Body {
                 .map(|(correlation, answer)| to_reply(correlation, answer))
                 .collect(),
         }),
-        PeerFrame::Standing { standing, round } => Body::Standing(wire::StandingTold {
+        PeerFrame::Standing { standing, ballot } => Body::Standing(wire::StandingTold {
             standing: Some(to_standing(standing)),
-            round: round.map(to_round),
+            round: ballot.map(to_ballot),
         }),
-        PeerFrame::PromiseAsked { promise, round } => Body::PromiseAsked(wire::PromiseAsked {
+        PeerFrame::PromiseAsked { promise, ballot } => Body::PromiseAsked(wire::PromiseAsked {
             cluster: Bytes::copy_from_slice(promise.cluster.as_bytes()),
             initial_brokers: promise.initial_brokers,
-            round: Some(to_round(round)),
+            round: Some(to_ballot(ballot)),
         }),
         PeerFrame::Leaders { begins, leaders } => Body::Leaders(wire::Leaders {
             begins,
@@ -177,10 +177,10 @@ fn to_standing(standing: MembershipStatus) -> wire::Standing {
     }
 }
 
-fn to_round(round: PromiseRound) -> wire::Round {
+fn to_ballot(ballot: PromiseBallot) -> wire::Round {
     wire::Round {
-        sitting: round.sitting,
-        number: round.number,
+        sitting: ballot.start_counter,
+        number: ballot.number,
     }
 }
 

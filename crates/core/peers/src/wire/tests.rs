@@ -37,8 +37,8 @@ fn messages() -> Vec<PeerFrame> {
             initial_brokers,
         })
     };
-    let round = PromiseRound {
-        sitting: 4,
+    let ballot = PromiseBallot {
+        start_counter: 4,
         number: 2,
     };
     let hello = Hello {
@@ -92,17 +92,17 @@ fn messages() -> Vec<PeerFrame> {
         ]),
         PeerFrame::Standing {
             standing: MembershipStatus::Empty,
-            round: None,
+            ballot: None,
         },
         PeerFrame::Standing {
             standing: MembershipStatus::Promised(promise),
-            round: Some(round),
+            ballot: Some(ballot),
         },
         PeerFrame::Standing {
             standing: member(Some(3)),
-            round: None,
+            ballot: None,
         },
-        PeerFrame::PromiseAsked { promise, round },
+        PeerFrame::PromiseAsked { promise, ballot },
         PeerFrame::Leaders {
             begins: true,
             leaders: vec![

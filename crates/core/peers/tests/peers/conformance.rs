@@ -75,7 +75,7 @@ struct InProcess {
     all: All,
     mine: Arc<Inboxes>,
     /// Queue capacity by peer and group, in KiB.
-    room: Mutex<HashMap<(ReplicaId, GroupId), Arc<Semaphore>>>,
+    capacity: Mutex<HashMap<(ReplicaId, GroupId), Arc<Semaphore>>>,
 }
 
 impl Peers for InProcess {
@@ -91,8 +91,8 @@ impl Peers for InProcess {
         };
         let group = request.group;
         let me = self.me;
-        let room = {
-            let mut all = self.room.lock().unwrap();
+        let capacity = {
+            let mut all = self.capacity.lock().unwrap();
             let new = || Arc::new(Semaphore::new(QUEUE_BYTES_MAX / 1024 / 2));
             all.entry((to, group)).or_insert_with(new).clone()
         };
@@ -108,7 +108,7 @@ impl Peers for InProcess {
             sent,
         };
         // A request that fits is delivered immediately, which preserves call order.
-        let Ok(permit) = room.try_acquire_many_owned(kibibytes) else {
+        let Ok(permit) = capacity.try_acquire_many_owned(kibibytes) else {
             return async move {
                 tokio::time::sleep(timeout).await;
                 Err(timed_out(false))
@@ -161,7 +161,7 @@ impl Simple {
             me,
             all: all.clone(),
             mine,
-            room: Mutex::default(),
+            capacity: Mutex::default(),
         })
     }
 }
@@ -174,8 +174,8 @@ impl ThreeBrokers for Simple {
     fn stop(&self, broker: u32) -> BoxFuture<'_, ()> {
         let replica = ReplicaId::new(broker.into());
         self.all.lock().unwrap().remove(&replica);
-        let gone = Self::broker(&Arc::default(), broker);
-        self.brokers.lock().unwrap()[broker as usize] = gone;
+        let stopped = Self::broker(&Arc::default(), broker);
+        self.brokers.lock().unwrap()[broker as usize] = stopped;
         ready(()).boxed()
     }
 

@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 use model::FilePosition;
 
 use super::coverage::JournalPosition;
-use super::frame::{FrameMark, FrameWriter};
+use super::frame::{FrameTag, FrameWriter};
 use crate::disk::{Disk, DiskFile, durable};
 use crate::error::is_transient;
 use crate::log::LogInner;
@@ -55,7 +55,7 @@ pub(super) type LogsOfFile = BTreeMap<PathBuf, Weak<LogInner>>;
 struct JournalFile {
     stored: StoredJournal,
     file: Arc<dyn DiskFile>,
-    mark: FrameMark,
+    tag: FrameTag,
     end: u64,
     frames: u64,
     logs: LogsOfFile,
@@ -111,9 +111,9 @@ impl JournalFiles {
             self.freed_below = None;
         }
         let frames_before = last.map_or(0, |last| last.stored.next_number(last.frames));
-        let mark = RandomState::new().hash_one(frames_before).to_be_bytes();
+        let tag = RandomState::new().hash_one(frames_before).to_be_bytes();
         let path = name(self.run, frames_before);
-        self.frame.begin(mark);
+        self.frame.begin(tag);
         let first = self.frame.finish();
         let end = first.len() as u64;
         let file = durable::replace_file(disk, &path, first)?;
@@ -130,7 +130,7 @@ impl JournalFiles {
                 end: None,
             },
             file,
-            mark,
+            tag,
             end,
             frames: 0,
             logs: LogsOfFile::new(),
@@ -149,7 +149,7 @@ impl JournalFiles {
         let Some(last) = self.list.back_mut() else {
             return Err(ErrorKind::NotFound.into());
         };
-        self.frame.begin(last.mark);
+        self.frame.begin(last.tag);
         fill(&mut self.frame);
         last.write(self.frame.finish(), ahead)
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  0  magic, length, crc    as in every small file
-//! 12  mark     8 bytes      the same in all frames of a file, and unknown to clients, whose bytes frames also hold
+//! 12  tag      8 bytes      the same in all frames of a file, and unknown to clients, whose bytes frames also hold
 //! 20  records: u8 kind, u16 path bytes, path of the log
 //!     kind 1, batches written: u64 base offset, u64 base index (of the segment), u64 end offset, u64 end index (of the
 //!                              log after them), u64 position, u32 bytes, the batches
@@ -21,14 +21,14 @@ use crate::segment::SegmentName;
 use crate::small_file::{self, FRAME_BYTES, PayloadReader};
 
 pub(super) const MAGIC: [u8; 4] = *b"SLa1";
-pub(super) const MARK_BYTES: usize = 8;
+pub(super) const TAG_BYTES: usize = 8;
 const BATCHES: u8 = 1;
 const FORGOTTEN: u8 = 2;
 /// Buffer capacity retained between frames, in bytes.
 const KEPT_BYTES: usize = 256 << 10;
 
-/// A random marker shared by all frames of a file. A scan searches for it to find the next frame after damage.
-pub(super) type FrameMark = [u8; MARK_BYTES];
+/// A random tag shared by all frames of a file. A scan searches for it to find the next frame after damage.
+pub(super) type FrameTag = [u8; TAG_BYTES];
 
 /// Builds frames.
 #[derive(Default)]
@@ -38,11 +38,11 @@ pub(super) struct FrameWriter {
 
 impl FrameWriter {
     /// Starts a frame, reusing the buffer.
-    pub(super) fn begin(&mut self, mark: FrameMark) {
+    pub(super) fn begin(&mut self, tag: FrameTag) {
         self.bytes.clear();
         self.bytes.shrink_to(KEPT_BYTES);
         self.bytes.extend_from_slice(&[0; FRAME_BYTES]);
-        self.bytes.extend_from_slice(&mark);
+        self.bytes.extend_from_slice(&tag);
     }
 
     /// Adds batches that are contiguous in a segment file.
@@ -111,14 +111,14 @@ pub(super) enum AppendRecord<'a> {
     Forgotten { log: PathBuf },
 }
 
-/// The length of the frame at the start of `bytes`, if it is valid and has this mark.
-pub(super) fn length_if_valid(bytes: &[u8], mark: &FrameMark) -> Option<usize> {
+/// The length of the frame at the start of `bytes`, if it is valid and has this tag.
+pub(super) fn length_if_valid(bytes: &[u8], tag: &FrameTag) -> Option<usize> {
     let frame = small_file::first_frame(MAGIC, bytes)?;
-    records(frame.payload.strip_prefix(mark)?).map(|_| frame.length)
+    records(frame.payload.strip_prefix(tag)?).map(|_| frame.length)
 }
 
-/// Whether a payload has this mark, and all its batches match their own checksums.
-pub(super) fn has_valid_batches(payload: &[u8], mark: &FrameMark) -> bool {
+/// Whether a payload has this tag, and all its batches match their own checksums.
+pub(super) fn has_valid_batches(payload: &[u8], tag: &FrameTag) -> bool {
     let is_valid = |record: &AppendRecord<'_>| {
         let AppendRecord::Batches { bytes, .. } = record else {
             return true;
@@ -127,11 +127,11 @@ pub(super) fn has_valid_batches(payload: &[u8], mark: &FrameMark) -> bool {
         let mut batches = std::iter::from_fn(|| Batch::split_off(&mut rest).ok());
         batches.all(|batch| batch.check_crc().is_ok()) && rest.is_empty()
     };
-    let records = payload.strip_prefix(mark).and_then(records);
+    let records = payload.strip_prefix(tag).and_then(records);
     records.is_some_and(|records| records.iter().all(is_valid))
 }
 
-/// Decodes the bytes after a frame's mark.
+/// Decodes the bytes after a frame's tag.
 pub(super) fn records(mut bytes: &[u8]) -> Option<Vec<AppendRecord<'_>>> {
     let mut records = Vec::new();
     while !bytes.is_empty() {

@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use super::frame::{self, AppendRecord, MAGIC, MARK_BYTES};
+use super::frame::{self, AppendRecord, MAGIC, TAG_BYTES};
 use crate::flipped_bit::correct_frame;
 use crate::small_file::{self, FRAME_BYTES};
 
 /// The length of a frame without records. A file's first frame is empty, and no frame is shorter.
-const EMPTY_FRAME_BYTES: usize = FRAME_BYTES + MARK_BYTES;
+const EMPTY_FRAME_BYTES: usize = FRAME_BYTES + TAG_BYTES;
 /// A device writes this many bytes or none of them.
 const SECTOR_BYTES: usize = 512;
 
@@ -30,14 +30,14 @@ impl JournalScan {
     /// Scans a file's bytes, and corrects single flipped bits in place.
     pub(super) fn of(bytes: &mut [u8]) -> Self {
         let mut scan = Self::default();
-        let Some(mark) = scan.mark(bytes) else {
+        let Some(tag) = scan.read_tag(bytes) else {
             scan.damaged.push(0..usize::MAX);
             return scan;
         };
         let mut at = EMPTY_FRAME_BYTES;
         scan.end = at;
         while let Some(rest) = bytes.get_mut(at..) {
-            if let Some(length) = frame::length_if_valid(rest, &mark) {
+            if let Some(length) = frame::length_if_valid(rest, &tag) {
                 scan.frames.push(at..at + length);
                 at += length;
                 scan.end = at;
@@ -46,14 +46,14 @@ impl JournalScan {
             if is_zero(rest) {
                 break;
             }
-            let is_plausible = |payload: &[u8]| frame::has_valid_batches(payload, &mark);
+            let is_plausible = |payload: &[u8]| frame::has_valid_batches(payload, &tag);
             if let Some(byte) = correct_frame(MAGIC, rest, is_plausible) {
                 scan.corrected.push(at + byte);
                 continue;
             }
             // Each frame is synced before the next one is written, so a bad frame with a successor is not a torn tail.
             let after = rest.get(EMPTY_FRAME_BYTES..).unwrap_or_default();
-            let Some(found) = after.windows(MARK_BYTES).position(|bytes| bytes == mark) else {
+            let Some(found) = after.windows(TAG_BYTES).position(|bytes| bytes == tag) else {
                 scan.is_torn = is_torn(rest, at);
                 scan.damaged
                     .extend((!scan.is_torn).then_some(at..usize::MAX));
@@ -78,11 +78,11 @@ impl JournalScan {
         })
     }
 
-    /// Reads the file's marker from its first frame, or else its second. Later bytes cannot be trusted for this,
+    /// Reads the file's tag from its first frame, or else its second. Later bytes cannot be trusted for this,
     /// because a client's records may look like a frame.
-    fn mark(&mut self, bytes: &mut [u8]) -> Option<frame::FrameMark> {
+    fn read_tag(&mut self, bytes: &mut [u8]) -> Option<frame::FrameTag> {
         if small_file::first_frame(MAGIC, bytes).is_none() {
-            let is_empty = |payload: &[u8]| payload.len() == MARK_BYTES;
+            let is_empty = |payload: &[u8]| payload.len() == TAG_BYTES;
             self.corrected.extend(correct_frame(MAGIC, bytes, is_empty));
         }
         [0, EMPTY_FRAME_BYTES].into_iter().find_map(|at| {

@@ -10,7 +10,7 @@ use super::scan::JournalScan;
 use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 
-const MARK: [u8; 8] = *b"the mark";
+const TAG: [u8; 8] = *b"the mark";
 const SEGMENT: SegmentName = SegmentName {
     base_index: LogIndex::new(7),
     base_offset: Offset::new(5),
@@ -34,7 +34,7 @@ fn file(batches: &[Batch]) -> (Vec<u8>, Vec<usize>) {
     let mut bytes = Vec::new();
     let mut ends = Vec::new();
     for number in 0..3 {
-        frame.begin(MARK);
+        frame.begin(TAG);
         match number {
             0 => {}
             1 => {
@@ -54,7 +54,7 @@ fn golden_bytes_and_round_trip() {
     let batches = [batch(b"one"), batch(b"two")];
     let (bytes, ends) = file(&batches);
     assert_eq!(&bytes[..8], b"SLa1\0\0\0\x08");
-    assert_eq!(&bytes[12..20], MARK);
+    assert_eq!(&bytes[12..20], TAG);
     let second = &bytes[ends[0]..ends[1]];
     assert_eq!(
         &second[20..56],

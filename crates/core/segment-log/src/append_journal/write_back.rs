@@ -21,7 +21,7 @@ const TRIES_MAX: usize = 4;
 /// Writes to the segment files of closed and failed logs.
 pub(super) struct SegmentWriter {
     pub(super) disk: Arc<dyn Disk>,
-    pub(super) noted: Arc<RecordedEnds>,
+    pub(super) recorded_ends: Arc<RecordedEnds>,
     pub(super) ballast: Arc<Ballast>,
 }
 
@@ -48,9 +48,9 @@ impl SegmentWriter {
 
     /// Syncs the recorded ends. On a full disk, releases the ballast and retries.
     pub(super) fn sync_ends(&self) -> Result<(), JournalError> {
-        match self.noted.sync() {
+        match self.recorded_ends.sync() {
             Err(JournalError::Failed(failed)) if !failed.is_final && self.ballast.release() => {
-                self.noted.sync()
+                self.recorded_ends.sync()
             }
             synced => synced,
         }
@@ -76,10 +76,14 @@ impl SegmentWriter {
                 tracing::error!(file = %path.display(), %error, "acknowledged entries cannot be written back, their log is damaged");
                 // Raise the recorded end, so that the log is found damaged and the entries are fetched from other
                 // replicas.
-                if self.noted.of(log).is_none_or(|noted| noted < *end) {
-                    self.noted.record(log, *end)?;
+                if self
+                    .recorded_ends
+                    .of(log)
+                    .is_none_or(|recorded| recorded < *end)
+                {
+                    self.recorded_ends.record(log, *end)?;
                 }
-                self.noted.sync()
+                self.recorded_ends.sync()
             }
         }
     }

@@ -175,11 +175,11 @@ pub fn growth_is_seen_through_a_map(disk: &dyn Disk) -> io::Result<()> {
     let path = Path::new("a");
     let file = disk.create(path)?;
     let mut first = None;
-    for round in 0..20_u8 {
-        let start = u64::from(round) * 3000;
-        write(&*file, start, &[round; 3000])?;
+    for pass in 0..20_u8 {
+        let start = u64::from(pass) * 3000;
+        write(&*file, start, &[pass; 3000])?;
         let slice = file.slice(start..start + 3000)?;
-        assert_eq!(slice, [round; 3000][..]);
+        assert_eq!(slice, [pass; 3000][..]);
         first.get_or_insert(slice);
     }
     assert_eq!(first.as_deref(), Some(&[0; 3000][..]));

@@ -228,11 +228,11 @@ fn a_journal_of_few_keys_stays_small() {
     let disk = SimulatedDisk::new(6);
     let (journal, _) = open(&disk).unwrap();
     let value = [7; VALUE_BYTES_MAX];
-    for round in 0..100_u64 {
+    for pass in 0..100_u64 {
         for key in 0..16_u8 {
             journal.append(&[key], &value).unwrap();
         }
-        journal.append(b"round", &round.to_be_bytes()).unwrap();
+        journal.append(b"round", &pass.to_be_bytes()).unwrap();
         journal.sync().unwrap();
         assert!(journal.writer.lock().end <= COMPACT_BYTES_MIN);
     }
@@ -275,9 +275,9 @@ fn compact_without_handles(calls: Range<u64>) -> bool {
         journal.sync().unwrap();
     }
     disk.lacks_handles(calls.clone());
-    for round in 0..20_u8 {
+    for pass in 0..20_u8 {
         fill();
-        journal.append(b"vote", &[round]).unwrap();
+        journal.append(b"vote", &[pass]).unwrap();
         // Callers retry when no handle is available.
         while let Err(error) = journal.sync() {
             let JournalError::Failed(failed) = error else {
@@ -287,7 +287,7 @@ fn compact_without_handles(calls: Range<u64>) -> bool {
         }
         let stored = disk.durable_bytes(path()).unwrap();
         let latest = replay(path(), &stored).unwrap().latest;
-        assert_eq!(latest[&b"vote"[..]], [round], "{calls:?}");
+        assert_eq!(latest[&b"vote"[..]], [pass], "{calls:?}");
     }
     !disk.will_lack_handles()
 }
@@ -309,8 +309,8 @@ fn callers_at_the_same_time_all_find_their_values_durable() {
         for key in 0..8_u8 {
             let journal = journal.clone();
             scope.spawn(move || {
-                for round in 0..50_u8 {
-                    journal.append(&[key], &[round + 1]).unwrap();
+                for pass in 0..50_u8 {
+                    journal.append(&[key], &[pass + 1]).unwrap();
                     journal.sync().unwrap();
                 }
             });

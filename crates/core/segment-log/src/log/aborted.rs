@@ -56,11 +56,15 @@ impl Log {
         }
         let passed = state
             .sealed
-            .partition_point(|it| it.facts.end_offset <= wanted);
+            .partition_point(|it| it.summary.end_offset <= wanted);
         let sealed = (state.sealed.range(passed..))
-            .filter(|it| it.facts.aborted_from.is_some_and(|from| from < offsets.end))
+            .filter(|it| {
+                it.summary
+                    .aborted_from
+                    .is_some_and(|from| from < offsets.end)
+            })
             .filter_map(|it| {
-                state.locate(SeekTarget::Index(it.facts.name.base_index), Offset::ZERO)
+                state.locate(SeekTarget::Index(it.summary.name.base_index), Offset::ZERO)
             });
         let active = state
             .active
@@ -87,7 +91,7 @@ impl LogInner {
             None => {
                 let opened =
                     at.segment
-                        .open_sealed(&*self.shared.disk, &at.facts, &at.terms, at.interval);
+                        .open_sealed(&*self.shared.disk, &at.summary, &at.terms, at.interval);
                 let open = opened.map_err(|error| at.io(error))?;
                 if open.handle.is_new {
                     self.shared.opened(&at.segment);

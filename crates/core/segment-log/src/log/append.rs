@@ -98,7 +98,7 @@ impl Log {
         if state.end.index != first_index {
             begin_at(&mut state, first_index);
         }
-        let is_first = state.facts().next().is_none();
+        let is_first = state.summaries().next().is_none();
         if mode == AppendMode::SyncedInNewSegment && !batches.is_empty() {
             seal_active(&mut state);
         }
@@ -179,7 +179,7 @@ fn check(
 
 /// Ends the active segment unless it is empty. The caller must stage an entry before it releases the state lock.
 fn seal_active(state: &mut LogMemoryState) {
-    if let Some(active) = state.active.take_if(|active| active.facts.bytes > 0) {
+    if let Some(active) = state.active.take_if(|active| active.summary.bytes > 0) {
         state.sealed.push_back(active.seal());
     }
 }
@@ -206,7 +206,7 @@ impl LogInner {
         let interval = state.settings.index_interval_bytes;
         let base = SegmentName::at(state.end);
         let active = state.active.get_or_insert_with(|| ActiveSegment {
-            facts: SegmentSummary::empty(base),
+            summary: SegmentSummary::empty(base),
             index: SparseIndex::default(),
             file: Arc::new(SegmentFile::new(&self.path, base, 0)),
         });
@@ -243,7 +243,10 @@ impl LogInner {
 
     /// Seals the active segment if a batch of `bytes` does not fit it.
     fn roll_for(&self, state: &mut LogMemoryState, bytes: u64) {
-        let before = state.active.as_ref().map_or(0, |active| active.facts.bytes);
+        let before = state
+            .active
+            .as_ref()
+            .map_or(0, |active| active.summary.bytes);
         let after = before + bytes;
         let budget = &self.shared.budget;
         let is_compacted = state.settings.is_compacted;

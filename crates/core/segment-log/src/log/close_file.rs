@@ -21,7 +21,7 @@ impl LogInner {
     /// Syncs and closes the file. Returns false if it could not be synced to its end; the log then still counts as
     /// having an open file. Blocks.
     pub(crate) fn close_file(self: &Arc<Self>) -> bool {
-        let _round = self.flushing.lock();
+        let _flushing = self.flushing.lock();
         self.state.lock().is_closing = true;
         // A failure is visible in the state below.
         let _ = self.flush_locked(true);

@@ -86,7 +86,7 @@ impl LogInner {
     }
 
     fn sync_as(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {
-        let _round = self.flushing.lock();
+        let _flushing = self.flushing.lock();
         self.flush_locked(without_journal)
     }
 
@@ -287,14 +287,14 @@ impl LogInner {
     pub(crate) fn retire(&self, reason: &'static str) {
         self.settled_or_empty().close();
         let _cut = self.cutting.lock();
-        let _round = self.flushing.lock();
+        let _flushing = self.flushing.lock();
         let mut writer = self.writer.lock();
         self.drop_spare(&mut writer);
         // Clear any out-of-space state: no retried write will clear it, and readers may keep this log alive for a long
         // time.
         self.shared.budget.record_write(&self.path, &Ok(()));
-        let gone = std::io::Error::new(std::io::ErrorKind::NotFound, reason);
-        self.stop(&self.failure(&self.path, gone), || {
+        let error = std::io::Error::new(std::io::ErrorKind::NotFound, reason);
+        self.stop(&self.failure(&self.path, error), || {
             tracing::debug!(log = %self.path.display(), reason, "the log is retired");
         });
     }

@@ -18,7 +18,7 @@ const GROUP_FLUSH_BYTES: usize = 4 << 20;
 /// The batches that a log has written to its segment file but not synced.
 struct PendingGroupWrite<'a> {
     log: &'a Arc<LogInner>,
-    _round: MutexGuard<'a, ()>,
+    _flushing: MutexGuard<'a, ()>,
     staged: Vec<StagedEntry>,
     end: EndPosition,
 }
@@ -36,9 +36,9 @@ pub(crate) fn flush_group(
     let mut bytes = 0;
     for log in &logs {
         match log.write_small() {
-            Some(round) => {
-                bytes += round.bytes();
-                written.push(round);
+            Some(write) => {
+                bytes += write.bytes();
+                written.push(write);
             }
             None => others.push(log.clone()),
         }
@@ -65,15 +65,15 @@ fn commit(shared: &DirectoryContext, written: Vec<PendingGroupWrite<'_>>) -> Vec
         Ok(position) => position,
         Err(error) => {
             tracing::debug!(%error, "not journaled: each log syncs its own file");
-            return written.iter().map(|round| round.log.clone()).collect();
+            return written.iter().map(|write| write.log.clone()).collect();
         }
     };
     drop(writes);
     shared.meters.sync_seconds.record(began.elapsed());
     // Acknowledge all writes first, so that no acknowledgement waits while an end is recorded.
     let ends: Vec<_> = written.iter().map(PendingGroupWrite::complete).collect();
-    for (round, end) in written.into_iter().zip(ends) {
-        round.finish(end);
+    for (write, end) in written.into_iter().zip(ends) {
+        write.finish(end);
     }
     if let Some(position) = position {
         shared.appends.cover(position);
@@ -91,7 +91,7 @@ impl LogInner {
     /// own flush.
     fn write_small(self: &Arc<Self>) -> Option<PendingGroupWrite<'_>> {
         // Waiting for the lock would delay the other logs.
-        let round = self.flushing.try_lock()?;
+        let flushing = self.flushing.try_lock()?;
         let mut writer = self.writer.lock();
         let is_clean = writer.leftovers.is_none() && writer.unsealed.is_empty();
         if !is_clean || !self.state.lock().has_small_write() {
@@ -105,7 +105,7 @@ impl LogInner {
         let end = staged.last()?.end;
         let written = PendingGroupWrite {
             log: self,
-            _round: round,
+            _flushing: flushing,
             staged,
             end,
         };

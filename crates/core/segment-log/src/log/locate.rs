@@ -36,7 +36,7 @@ impl SeekTarget {
 
 /// A segment selected under the state lock, to be read outside it.
 pub(super) struct LocatedSegment {
-    pub(super) facts: SegmentSummary,
+    pub(super) summary: SegmentSummary,
     pub(super) segment: Arc<SegmentFile>,
     /// `Some` if the segment is active. It then holds the sparse index entry to start from, if there is one.
     active_entry: Option<Option<IndexEntry>>,
@@ -88,7 +88,7 @@ impl LocatedSegment {
     }
 
     /// Marks the segment as damaged after a failed read. A repair starts with the marked segments.
-    pub(super) fn mark(&self, error: &ReadLogError) {
+    pub(super) fn mark_damaged(&self, error: &ReadLogError) {
         match error {
             ReadLogError::Damaged { file, byte, reason } => {
                 // The bytes may have been valid on an earlier read; verify them again from now on.
@@ -108,32 +108,32 @@ impl LogMemoryState {
     /// Finds the last segment that begins at or before `wanted`. For a timestamp, finds the first segment that may hold
     /// it and ends above the offset `above`.
     pub(super) fn locate(&self, wanted: SeekTarget, above: Offset) -> Option<LocatedSegment> {
-        let before = |facts: &SegmentSummary| match wanted {
-            SeekTarget::Index(index) => facts.name.base_index <= index,
-            SeekTarget::Offset(offset) => facts.name.base_offset <= offset,
+        let before = |summary: &SegmentSummary| match wanted {
+            SeekTarget::Index(index) => summary.name.base_index <= index,
+            SeekTarget::Offset(offset) => summary.name.base_offset <= offset,
             SeekTarget::Timestamp(wanted) => {
-                facts.max_timestamp < Some(wanted) || facts.end_offset <= above
+                summary.max_timestamp < Some(wanted) || summary.end_offset <= above
             }
         };
         let at = if let SeekTarget::Timestamp(_) = wanted {
             self.sealed
                 .iter()
-                .position(|s| !before(&s.facts))
+                .position(|s| !before(&s.summary))
                 .unwrap_or(self.sealed.len())
         } else if self
             .active
             .as_ref()
-            .is_some_and(|active| before(&active.facts))
+            .is_some_and(|active| before(&active.summary))
         {
             self.sealed.len()
         } else {
             self.sealed
-                .partition_point(|s| before(&s.facts))
+                .partition_point(|s| before(&s.summary))
                 .checked_sub(1)?
         };
         let located =
-            |facts: &SegmentSummary, segment: &Arc<SegmentFile>, active_entry| LocatedSegment {
-                facts: *facts,
+            |summary: &SegmentSummary, segment: &Arc<SegmentFile>, active_entry| LocatedSegment {
+                summary: *summary,
                 segment: segment.clone(),
                 active_entry,
                 terms: self.terms.clone(),
@@ -141,10 +141,10 @@ impl LogMemoryState {
                 cuts: self.cuts,
             };
         match (self.sealed.get(at), &self.active) {
-            (Some(sealed), _) => Some(located(&sealed.facts, &sealed.file, None)),
+            (Some(sealed), _) => Some(located(&sealed.summary, &sealed.file, None)),
             (None, Some(active)) => {
                 let entry = wanted.entry(&active.index);
-                Some(located(&active.facts, &active.file, Some(entry)))
+                Some(located(&active.summary, &active.file, Some(entry)))
             }
             (None, None) => None,
         }
@@ -159,7 +159,7 @@ impl LogInner {
         wanted: SeekTarget,
     ) -> Result<Option<SegmentReadRange>, ReadLogError> {
         let io = |error| at.io(error);
-        let limit = at.segment.written().min(at.facts.bytes);
+        let limit = at.segment.written().min(at.summary.bytes);
         if limit == 0 {
             return Ok(None);
         }
@@ -170,7 +170,7 @@ impl LogInner {
             None => {
                 let open = at
                     .segment
-                    .open_sealed(disk, &at.facts, &at.terms, at.interval)
+                    .open_sealed(disk, &at.summary, &at.terms, at.interval)
                     .map_err(io)?;
                 (open.handle, wanted.entry(&open.index))
             }
@@ -178,7 +178,7 @@ impl LogInner {
         if is_new {
             self.shared.opened(&at.segment);
         }
-        let from = entry.map_or(ScanCursor::start_of(at.facts.name), IndexEntry::cursor);
+        let from = entry.map_or(ScanCursor::start_of(at.summary.name), IndexEntry::cursor);
         // The scan would not detect a file that is shorter than its batches.
         if file.length() < limit {
             let reason = "the file ends before its batches do".to_owned();
@@ -196,7 +196,7 @@ impl LogInner {
     ) -> Result<T, ReadLogError> {
         match self.is_cut(at) {
             true => Ok(T::default()),
-            false => outcome.inspect_err(|error| at.mark(error)),
+            false => outcome.inspect_err(|error| at.mark_damaged(error)),
         }
     }
 

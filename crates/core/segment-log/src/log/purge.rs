@@ -69,7 +69,7 @@ impl LogInner {
     /// Moves the start to or beyond the written end. Writes staged entries first; beyond the log's end, drops
     /// everything.
     fn move_start_beyond(&self, start: StoredLogStart) -> Result<(), SyncFailed> {
-        let _round = self.flushing.lock();
+        let _flushing = self.flushing.lock();
         let mut writer = self.writer.lock();
         let written = self.write_staged(&mut writer, true);
         let is_reset = start.purged.index >= self.state.lock().end.index;
@@ -91,13 +91,13 @@ impl LogInner {
         self.write_start(start)?;
         writer.current = None;
         writer.unsealed = Unsealed::default();
-        let gone = self.reset(start);
+        let purged_files = self.reset(start);
         // Delete them now: no later segment name marks them as purged.
-        for segment in &gone {
+        for segment in &purged_files {
             self.remove_segment(segment)?;
             segment.close();
         }
-        if !gone.is_empty() {
+        if !purged_files.is_empty() {
             match self.shared.disk.sync_directory(&self.path) {
                 // If a power cut restores them, recovery deletes them, because the start is durable.
                 Err(error) if lacks_handle(&error) => {}
@@ -125,9 +125,9 @@ impl LogInner {
         state.durable = end;
         state.synced = end;
         state.journaled = end;
-        let mut gone: Vec<_> = state.sealed.drain(..).map(|sealed| sealed.file).collect();
-        gone.extend(state.active.take().map(|active| active.file));
-        gone
+        let mut purged_files: Vec<_> = state.sealed.drain(..).map(|sealed| sealed.file).collect();
+        purged_files.extend(state.active.take().map(|active| active.file));
+        purged_files
     }
 
     /// Drops the segments below a start that is durable.
@@ -141,24 +141,24 @@ impl LogInner {
         state.durable = state.durable.max(first);
         let count = state
             .sealed
-            .partition_point(|sealed| sealed.facts.end_index <= first.index);
-        let gone = state.sealed.drain(..count).map(|sealed| sealed.file);
-        let gone: Vec<_> = gone.collect();
-        let is_gone = |closed: &mut _| gone.iter().any(|gone| Arc::ptr_eq(gone, closed));
-        state.closed.take_if(is_gone);
+            .partition_point(|sealed| sealed.summary.end_index <= first.index);
+        let purged_files = state.sealed.drain(..count).map(|sealed| sealed.file);
+        let purged_files: Vec<_> = purged_files.collect();
+        let is_purged = |closed: &mut _| purged_files.iter().any(|file| Arc::ptr_eq(file, closed));
+        state.closed.take_if(is_purged);
         // Keep the terms from the first segment's base on: scans still pass over its entries below the log start.
         let kept = state
-            .facts()
+            .summaries()
             .next()
-            .map_or(first.index, |facts| facts.name.base_index);
+            .map_or(first.index, |summary| summary.name.base_index);
         Arc::make_mut(&mut state.terms).trim(kept);
         state.debug_check();
         // Purged segments need no sealing if a later segment's name marks them as purged. Otherwise they must still be
         // sealed, because a file that survives a power cut must be complete.
-        if state.facts().next().is_some() {
-            writer.unsealed.forget(gone.iter());
+        if state.summaries().next().is_some() {
+            writer.unsealed.forget(purged_files.iter());
         }
         drop(state);
-        self.shared.delete_later(gone);
+        self.shared.delete_later(purged_files);
     }
 }

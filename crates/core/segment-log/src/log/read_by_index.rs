@@ -239,7 +239,7 @@ impl LogInner {
         walked: &ScanOutcome,
         wanted: LogIndex,
     ) -> Result<Vec<T>, ReadLogError> {
-        if !found.is_empty() || wanted >= at.facts.end_index {
+        if !found.is_empty() || wanted >= at.summary.end_index {
             return Ok(found);
         }
         if self.state.lock().written.index <= wanted {

@@ -125,44 +125,45 @@ impl LogInner {
         let Some(opened) = self.open(at, SeekTarget::Offset(wanted))? else {
             return Ok(());
         };
-        let mut window = MappedWindow {
+        let mut view = MappedView {
             at,
             opened: &opened,
             start: opened.from.position,
             bytes: Bytes::new(),
         };
-        let mut run = None;
-        let walked = self.collect(&mut window, wanted, up_to, max_bytes, fetched, &mut run);
-        if let Some(run) = run {
-            window.serve(run, fetched)?;
+        let mut span = None;
+        let walked = self.collect(&mut view, wanted, up_to, max_bytes, fetched, &mut span);
+        if let Some(span) = span {
+            view.serve(span, fetched)?;
         }
         // Skip internal entries at the end of the segment.
-        if walked? >= at.facts.bytes && at.facts.end_offset > fetched.next_offset {
-            fetched.next_offset = at.facts.end_offset;
+        if walked? >= at.summary.bytes && at.summary.end_offset > fetched.next_offset {
+            fetched.next_offset = at.summary.end_offset;
         }
         Ok(())
     }
 
-    /// Scans batches, adds completed runs to `fetched`, and returns the position reached. The last run stays in `run`.
+    /// Scans batches, adds completed spans to `fetched`, and returns the position reached. The last span stays in
+    /// `span`.
     fn collect(
         &self,
-        window: &mut MappedWindow<'_>,
+        view: &mut MappedView<'_>,
         wanted: Offset,
         up_to: Offset,
         max_bytes: usize,
         fetched: &mut FetchedBatches,
-        run: &mut Option<FetchRun>,
+        span: &mut Option<FetchSpan>,
     ) -> Result<u64, ReadLogError> {
-        let opened = window.opened;
+        let opened = view.opened;
         let mut cursor = opened.from;
         while cursor.position < opened.limit {
-            let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
+            let gathered = fetched.bytes + span.as_ref().map_or(0, FetchSpan::bytes);
             let budget = max_bytes.saturating_sub(gathered);
             // Stop before the next header: any number of internal entries may follow the last batch to be returned.
             if cursor.offset >= up_to || (gathered > 0 && budget == 0) {
                 break;
             }
-            let header = window.header(&cursor, budget)?;
+            let header = view.header(&cursor, budget)?;
             let total = header.total_bytes();
             let next = cursor.after(&header);
             if header.end_offset() > up_to {
@@ -172,11 +173,11 @@ impl LogInner {
                 if gathered > 0 && total > budget {
                     break;
                 }
-                window.check(&cursor, &header)?;
+                view.check(&cursor, &header)?;
                 fetched.has_transactions |= header.is_transactional();
-                *run = Some(FetchRun::extended(run.take(), cursor, next));
-            } else if let Some(run) = run.take() {
-                window.serve(run, fetched)?;
+                *span = Some(FetchSpan::extended(span.take(), cursor, next));
+            } else if let Some(span) = span.take() {
+                view.serve(span, fetched)?;
             }
             cursor = next;
         }
@@ -185,16 +186,16 @@ impl LogInner {
 }
 
 /// The byte range and end offset of contiguous batches.
-pub(super) struct FetchRun {
+pub(super) struct FetchSpan {
     pub(super) range: Range<u64>,
     next_offset: Offset,
 }
 
-impl FetchRun {
-    /// Extends `run`, or starts one, with the batch from `cursor` up to `next`.
-    pub(super) fn extended(run: Option<Self>, cursor: ScanCursor, next: ScanCursor) -> Self {
+impl FetchSpan {
+    /// Extends `span`, or starts one, with the batch from `cursor` up to `next`.
+    pub(super) fn extended(span: Option<Self>, cursor: ScanCursor, next: ScanCursor) -> Self {
         Self {
-            range: run.map_or(cursor.position, |run| run.range.start)..next.position,
+            range: span.map_or(cursor.position, |span| span.range.start)..next.position,
             next_offset: next.offset,
         }
     }
@@ -203,7 +204,7 @@ impl FetchRun {
         (self.range.end - self.range.start) as usize
     }
 
-    /// Adds the run, whose bytes are `slice`, to what was fetched.
+    /// Adds the span, whose bytes are `slice`, to what was fetched.
     pub(super) fn add_to(
         self,
         fetched: &mut FetchedBatches,
@@ -222,15 +223,15 @@ impl FetchRun {
     }
 }
 
-/// A slice of the file's mapping that slides along a segment as it is read.
-struct MappedWindow<'a> {
+/// A view of the file's mapping that moves along a segment as it is read.
+struct MappedView<'a> {
     at: &'a LocatedSegment,
     opened: &'a SegmentReadRange,
     start: u64,
     bytes: Bytes,
 }
 
-impl MappedWindow<'_> {
+impl MappedView<'_> {
     /// The bytes of `range`. Takes a new slice if the current one does not cover them.
     fn get(&mut self, range: Range<u64>, ahead: u64) -> Result<Bytes, ReadLogError> {
         let held = self.start..self.start + self.bytes.len() as u64;
@@ -253,13 +254,13 @@ impl MappedWindow<'_> {
     }
 
     fn header(&mut self, cursor: &ScanCursor, ahead: usize) -> Result<BatchHeader, ReadLogError> {
-        let room = self.opened.limit - cursor.position;
-        let end = cursor.position + room.min(HEADER_BYTES as u64);
+        let bytes_left = self.opened.limit - cursor.position;
+        let end = cursor.position + bytes_left.min(HEADER_BYTES as u64);
         let ahead = (ahead as u64).saturating_add(SCAN_AHEAD_BYTES);
         let bytes = self.get(cursor.position..end, ahead)?;
         let damage = |reason| self.at.damage(cursor.position, reason);
         let header = BatchHeader::parse(&bytes).map_err(|error| damage(error.to_string()))?;
-        match mismatch(&header, cursor, room, &self.at.terms) {
+        match mismatch(&header, cursor, bytes_left, &self.at.terms) {
             Some(reason) => Err(damage(reason)),
             None => Ok(header),
         }
@@ -268,7 +269,7 @@ impl MappedWindow<'_> {
     /// Reads a batch in and verifies its checksum, unless it was verified since it was loaded from disk.
     fn check(&mut self, cursor: &ScanCursor, header: &BatchHeader) -> Result<(), ReadLogError> {
         let range = cursor.position..cursor.position + header.total_bytes() as u64;
-        // Read per batch, not per run: an unreadable batch must not fail the ones before it.
+        // Read per batch, not per span: an unreadable batch must not fail the ones before it.
         let bytes = self.get(range.clone(), 0)?;
         if (self.at.segment.verified.lock()).still_covers(&range, &*self.opened.file) {
             return Ok(());
@@ -278,10 +279,10 @@ impl MappedWindow<'_> {
         Ok(())
     }
 
-    /// Adds a run to `fetched`, as a slice that outlives this window.
-    fn serve(&mut self, run: FetchRun, fetched: &mut FetchedBatches) -> Result<(), ReadLogError> {
-        let slice = self.get(run.range.clone(), 0)?;
-        run.add_to(fetched, slice, self.at, self.opened);
+    /// Adds a span to `fetched`, as a slice that outlives this view.
+    fn serve(&mut self, span: FetchSpan, fetched: &mut FetchedBatches) -> Result<(), ReadLogError> {
+        let slice = self.get(span.range.clone(), 0)?;
+        span.add_to(fetched, slice, self.at, self.opened);
         Ok(())
     }
 }

@@ -24,7 +24,7 @@ impl Log {
                 let located = state.locate(SeekTarget::Timestamp(wanted), above);
                 (located, up_to.min(state.written.offset))
             };
-            let Some(at) = located.filter(|at| at.facts.name.base_offset < up_to) else {
+            let Some(at) = located.filter(|at| at.summary.name.base_offset < up_to) else {
                 return Ok(None);
             };
             let found = self.inner.find_time(&at, wanted, above..up_to);
@@ -37,10 +37,10 @@ impl Log {
                 above = above.max(self.ends().first_offset);
                 continue;
             }
-            if at.facts.end_offset <= above {
+            if at.summary.end_offset <= above {
                 return Ok(None);
             }
-            above = at.facts.end_offset;
+            above = at.summary.end_offset;
         }
     }
 }

@@ -6,7 +6,7 @@ use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{FilePosition, Offset};
 
 use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
-use super::read_by_offset::FetchRun;
+use super::read_by_offset::FetchSpan;
 use super::{FetchedBatches, Log, LogInner};
 use crate::segment::scan::{ScanCursor, mismatch};
 
@@ -18,7 +18,7 @@ impl Log {
     /// Like [`Log::read_from`], but reads only headers and does not block. Returns `None` unless the batches are large,
     /// in the page cache, and verified since they were loaded.
     ///
-    /// The slices in `batches` give the lengths of the runs, which must be sent from `files`. The slices are not paged
+    /// The slices in `batches` give the lengths of the spans, which must be sent from `files`. The slices are not paged
     /// in: touching their bytes may block on the disk or raise SIGBUS.
     pub fn read_to_send(
         &self,
@@ -78,13 +78,13 @@ impl LogInner {
             // header since the last index entry.
             return None;
         }
-        let mut run: Option<FetchRun> = None;
+        let mut span: Option<FetchSpan> = None;
         let mut is_full = false;
         while cursor.position < opened.limit {
             let header = cached_header(at, &opened, &cursor)?;
             let total = header.total_bytes();
             let next = cursor.after(&header);
-            let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
+            let gathered = fetched.bytes + span.as_ref().map_or(0, FetchSpan::bytes);
             // Stop at `up_to` itself: any number of internal entries may follow the last batch below it.
             is_full = header.end_offset() > up_to || cursor.offset >= up_to;
             if is_full {
@@ -99,18 +99,18 @@ impl LogInner {
                     return None;
                 }
                 fetched.has_transactions |= header.is_transactional();
-                run = Some(FetchRun::extended(run, cursor, next));
-            } else if let Some(run) = run.take() {
-                add_run(at, &opened, run, fetched)?;
+                span = Some(FetchSpan::extended(span, cursor, next));
+            } else if let Some(span) = span.take() {
+                add_span(at, &opened, span, fetched)?;
             }
             cursor = next;
         }
-        if let Some(run) = run {
-            add_run(at, &opened, run, fetched)?;
+        if let Some(span) = span {
+            add_span(at, &opened, span, fetched)?;
         }
         // Skip internal entries at the end of the segment.
-        if cursor.position >= at.facts.bytes && at.facts.end_offset > fetched.next_offset {
-            fetched.next_offset = at.facts.end_offset;
+        if cursor.position >= at.summary.bytes && at.summary.end_offset > fetched.next_offset {
+            fetched.next_offset = at.summary.end_offset;
         }
         Some(is_full)
     }
@@ -122,29 +122,29 @@ fn cached_header(
     opened: &SegmentReadRange,
     cursor: &ScanCursor,
 ) -> Option<BatchHeader> {
-    let room = opened.limit - cursor.position;
+    let bytes_left = opened.limit - cursor.position;
     let mut bytes = [0; HEADER_BYTES];
     let at_byte = FilePosition::new(cursor.position);
     if !matches!(opened.file.read_cached(at_byte, &mut bytes), Ok(true)) {
         return None;
     }
     let header = BatchHeader::parse(&bytes).ok()?;
-    mismatch(&header, cursor, room, &at.terms)
+    mismatch(&header, cursor, bytes_left, &at.terms)
         .is_none()
         .then_some(header)
 }
 
-/// Adds a run if it is cached and was verified since it was loaded.
-fn add_run(
+/// Adds a span if it is cached and was verified since it was loaded.
+fn add_span(
     at: &LocatedSegment,
     opened: &SegmentReadRange,
-    run: FetchRun,
+    span: FetchSpan,
     fetched: &mut FetchedBatches,
 ) -> Option<()> {
-    let slice = opened.file.slice_unread(run.range.clone()).ok()?;
-    if !(at.segment.verified.lock()).still_covers(&run.range, &*opened.file) {
+    let slice = opened.file.slice_unread(span.range.clone()).ok()?;
+    if !(at.segment.verified.lock()).still_covers(&span.range, &*opened.file) {
         return None;
     }
-    run.add_to(fetched, slice, at, opened);
+    span.add_to(fetched, slice, at, opened);
     Some(())
 }

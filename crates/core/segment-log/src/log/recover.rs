@@ -42,7 +42,7 @@ struct Recovery<'a> {
     settings: &'a LogSettings,
     start: Option<StoredLogStart>,
     terms: TermTable,
-    noted: Option<EndPosition>,
+    recorded: Option<EndPosition>,
     /// The end of the segments validated so far.
     end: Option<EndPosition>,
     /// Whether the log did not exist.
@@ -67,11 +67,11 @@ fn may_ack_before_sync(
         Durability::Fsync => false,
         Durability::PageCache if runs.acks_before_sync(path) && !is_new => true,
         Durability::PageCache => {
-            let noted = runs.mark_complete(path, true);
-            if let Err(error) = &noted {
+            let recorded = runs.mark_complete(path, true);
+            if let Err(error) = &recorded {
                 tracing::warn!(log = %path.display(), %error, "recording page-cache mode failed, syncing every append");
             }
-            noted.is_ok()
+            recorded.is_ok()
         }
     }
 }
@@ -85,7 +85,7 @@ enum RecoveredSegment {
 
 /// The result of scanning a whole segment.
 struct ScannedSegment {
-    facts: SegmentSummary,
+    summary: SegmentSummary,
     index: SparseIndex,
     file: Arc<dyn DiskFile>,
     /// Why the scan stopped, unless at zeros or the end of the file.
@@ -93,7 +93,7 @@ struct ScannedSegment {
     /// The largest timestamp of the segment's first entry.
     first_time: Option<Timestamp>,
     /// The position of the recorded end in the file.
-    noted_position: Option<u64>,
+    recorded_position: Option<u64>,
 }
 
 impl Log {
@@ -150,7 +150,7 @@ impl<'a> Recovery<'a> {
             settings,
             start: None,
             terms: TermTable::default(),
-            noted: match planted::has(Bug::TruncateOnDamage) {
+            recorded: match planted::has(Bug::TruncateOnDamage) {
                 true => None,
                 false => shared.recorded_ends.of(path),
             },
@@ -206,7 +206,7 @@ impl<'a> Recovery<'a> {
             };
             match self.before(*next, name)? {
                 RecoveredSegment::Whole(segment) => {
-                    self.end = Some(segment.facts.end());
+                    self.end = Some(segment.summary.end());
                     sealed.push_back(segment);
                 }
                 RecoveredSegment::Torn(scanned) => {
@@ -257,8 +257,8 @@ impl<'a> Recovery<'a> {
     }
 
     fn is_below_recorded_end(&self, name: &SegmentName) -> bool {
-        self.noted
-            .is_some_and(|noted| noted.index > name.base_index)
+        self.recorded
+            .is_some_and(|recorded| recorded.index > name.base_index)
     }
 
     /// Whether a segment starts where the previous one ends. A gap above the recorded end is a leftover of an
@@ -274,7 +274,9 @@ impl<'a> Recovery<'a> {
             return Ok(true);
         }
         let needed = self.first().map_or(end, |first| end.max(first));
-        let is_missing = self.noted.is_some_and(|noted| noted.index > needed.index);
+        let is_missing = self
+            .recorded
+            .is_some_and(|recorded| recorded.index > needed.index);
         if is_missing || self.is_below_recorded_end(&name) {
             let reason = format!(
                 "it starts at entry {}, the one before ends at {}",
@@ -297,51 +299,57 @@ impl<'a> Recovery<'a> {
         let disk = &*self.shared.disk;
         let length = disk.open(&path).map_err(|error| self.io(error))?.length();
         let stored = read_index(disk, &index_path).map_err(|error| self.io(error))?;
-        let (mut facts, index) = match stored {
-            Some((facts, index)) if facts.name == name && facts.bytes == length => (facts, index),
+        let (mut summary, index) = match stored {
+            Some((summary, index)) if summary.name == name && summary.bytes == length => {
+                (summary, index)
+            }
             _ => {
                 let scanned = self.scan(name)?;
-                let facts = scanned.facts;
+                let summary = scanned.summary;
                 if self
-                    .noted
-                    .is_some_and(|noted| noted.index > facts.end_index)
+                    .recorded
+                    .is_some_and(|recorded| recorded.index > summary.end_index)
                 {
                     // The recorded end is above this segment, so the segment was sealed and must be valid to its last
                     // byte.
-                    if facts.bytes != length {
+                    if summary.bytes != length {
                         let reason = scanned.bad.unwrap_or_else(|| "zeros".to_owned());
-                        let byte = facts.bytes;
-                        let end = facts.end_index;
+                        let byte = summary.bytes;
+                        let end = summary.end_index;
                         return Err(self.damaged_at(&name.log_file(), byte, reason, end));
                     }
-                } else if facts.end() != next.base() {
+                } else if summary.end() != next.base() {
                     return Ok(RecoveredSegment::Torn(Box::new(scanned)));
                 } else {
                     // Truncate even if the length matches: after a failed sync, the page cache shows a truncation that
                     // the disk lacks.
-                    let cut = scanned.file.set_length(facts.bytes);
+                    let cut = scanned.file.set_length(summary.bytes);
                     cut.map_err(|error| self.io(error))?;
                     // A killed process may have left the segment unsynced.
-                    self.truncate_and_sync(&*scanned.file, facts.bytes, scanned.noted_position)
-                        .map_err(|error| self.io(error))?;
+                    self.truncate_and_sync(
+                        &*scanned.file,
+                        summary.bytes,
+                        scanned.recorded_position,
+                    )
+                    .map_err(|error| self.io(error))?;
                 }
-                (facts, scanned.index)
+                (summary, scanned.index)
             }
         };
         // A scan or a repair cannot tell when the records arrived, so retention treats them as appended now.
-        if facts.last_append.is_none() {
-            facts.last_append = Some(self.shared.clock.now());
+        if summary.last_append.is_none() {
+            summary.last_append = Some(self.shared.clock.now());
             // Store the index, or every start would scan the segment again. But keep the old index if entries are
             // missing, because a repair needs it.
-            let bytes = index.encode(&facts);
-            let has_room = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
-            if facts.end() == next.base() && has_room() {
+            let bytes = index.encode(&summary);
+            let has_space = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
+            if summary.end() == next.base() && has_space() {
                 write_index(disk, &index_path, &bytes);
             }
         }
-        let file = SegmentFile::new(self.path, name, facts.bytes);
+        let file = SegmentFile::new(self.path, name, summary.bytes);
         Ok(RecoveredSegment::Whole(SealedSegment {
-            facts,
+            summary,
             file: Arc::new(file),
         }))
     }
@@ -351,11 +359,13 @@ impl<'a> Recovery<'a> {
         let file = self.shared.disk.open(&self.path.join(name.log_file()));
         let file = file.map_err(|error| self.io(error))?;
         let from = ScanCursor::start_of(name);
-        let mut facts = SegmentSummary::empty(name);
+        let mut summary = SegmentSummary::empty(name);
         let mut index = SparseIndex::default();
-        let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
+        let recorded = self
+            .recorded
+            .map_or(LogIndex::ZERO, |recorded| recorded.index);
         let mut first_time = None;
-        let mut noted_position = (noted <= name.base_index).then_some(0);
+        let mut recorded_position = (recorded <= name.base_index).then_some(0);
         let interval = self.settings.index_interval_bytes;
         let walked = walk(
             &*file,
@@ -364,10 +374,10 @@ impl<'a> Recovery<'a> {
             &self.terms,
             ScanDepth::Batches,
             |at| {
-                index.count(&mut facts, &at.header, at.aborted(), interval);
+                index.count(&mut summary, &at.header, at.aborted(), interval);
                 first_time = first_time.or(Some(at.header.max_timestamp()));
-                if facts.end_index == noted {
-                    noted_position = Some(facts.bytes);
+                if summary.end_index == recorded {
+                    recorded_position = Some(summary.bytes);
                 }
                 ControlFlow::Continue(())
             },
@@ -376,18 +386,18 @@ impl<'a> Recovery<'a> {
             true => self.io(error),
             // Name the file with the unreadable sector: a repair might otherwise trust its index.
             false => {
-                let at = facts.bytes;
-                let first_missing = facts.end_index;
+                let at = summary.bytes;
+                let first_missing = summary.end_index;
                 self.damaged_at(&name.log_file(), at, error.to_string(), first_missing)
             }
         })?;
         Ok(ScannedSegment {
-            facts,
+            summary,
             index,
             file,
             bad: walked.bad,
             first_time,
-            noted_position,
+            recorded_position,
         })
     }
 
@@ -432,7 +442,9 @@ impl<'a> Recovery<'a> {
             byte,
             reason,
             first_missing,
-            noted_end: self.noted.map_or(first_missing, |noted| noted.index),
+            noted_end: self
+                .recorded
+                .map_or(first_missing, |recorded| recorded.index),
         }
     }
 
@@ -448,17 +460,20 @@ impl<'a> Recovery<'a> {
         };
         let found = self.end.unwrap_or(EndPosition::ZERO);
         let end = self.first().map_or(found, |first| found.max(first));
-        if let Some(noted) = self.noted.filter(|noted| noted.index > end.index) {
+        if let Some(recorded) = self.recorded.filter(|recorded| recorded.index > end.index) {
             let reason = format!(
                 "the file is missing, entries below {} were durable",
-                noted.index
+                recorded.index
             );
             return Err(self.damaged(&SegmentName::at(end).log_file(), 0, reason));
         }
         if found < end {
             // An interrupted reset, or purged entries that were never synced: the old segments are obsolete.
-            let mut old: Vec<_> = sealed.drain(..).map(|segment| segment.facts.name).collect();
-            old.extend(active.take().map(|(active, _)| active.facts.name));
+            let mut old: Vec<_> = sealed
+                .drain(..)
+                .map(|segment| segment.summary.name)
+                .collect();
+            old.extend(active.take().map(|(active, _)| active.summary.name));
             self.remove(&old)?;
         }
         Ok(self.state(sealed, active, end))
@@ -471,9 +486,9 @@ impl<'a> Recovery<'a> {
         end: EndPosition,
     ) -> (LogMemoryState, LogWriter) {
         let mut writer = LogWriter::default();
-        let mut first_segment = sealed.front().map(|segment| segment.facts.name);
+        let mut first_segment = sealed.front().map(|segment| segment.summary.name);
         let active = active.map(|(active, file)| {
-            first_segment = first_segment.or(Some(active.facts.name));
+            first_segment = first_segment.or(Some(active.summary.name));
             writer.current = Some(WritableSegment::new(active.file.clone(), file));
             active
         });
@@ -482,8 +497,8 @@ impl<'a> Recovery<'a> {
         // Data that was not rewritten and synced is durable only up to the recorded end or the last sealed segment.
         let synced = match (self.settings.durability, &active) {
             (Durability::PageCache, Some(active)) => {
-                let base = active.facts.name.base();
-                self.noted.map_or(base, |noted| noted.max(base))
+                let base = active.summary.name.base();
+                self.recorded.map_or(base, |recorded| recorded.max(base))
             }
             _ => end,
         };

@@ -47,8 +47,17 @@ impl Log {
             first_index: state.first.index,
             segments: state.sealed.len(),
         };
-        let active = state.active.as_ref().map_or(0, |active| active.facts.bytes);
-        let largest = || state.facts().map(|facts| facts.bytes).max().unwrap_or(0);
+        let active = state
+            .active
+            .as_ref()
+            .map_or(0, |active| active.summary.bytes);
+        let largest = || {
+            state
+                .summaries()
+                .map(|summary| summary.bytes)
+                .max()
+                .unwrap_or(0)
+        };
         let budget = &self.inner.shared.budget;
         budget.set_debt(&self.inner.path, debt, sealed, active, largest);
     }

@@ -12,7 +12,7 @@ impl Log {
     pub fn roll_if_due(&self, now: Timestamp) -> Result<bool, SyncFailed> {
         let due = {
             let state = self.inner.state.lock();
-            let first = state.active.as_ref().and_then(|a| a.facts.first_append);
+            let first = state.active.as_ref().and_then(|a| a.summary.first_append);
             let age = state.settings.segment_age;
             first
                 .zip(age)
@@ -24,7 +24,7 @@ impl Log {
     /// Seals the active segment, if there is one. An error means that the log has stopped. Blocks.
     pub fn roll(&self) -> Result<bool, SyncFailed> {
         let inner = &self.inner;
-        let _round = inner.flushing.lock();
+        let _flushing = inner.flushing.lock();
         let rolled = match inner.end_active() {
             Ok(None) => Ok(false),
             Ok(Some(unsealed)) => match inner.seal_all(unsealed) {

@@ -39,9 +39,12 @@ impl Unsealed {
     }
 
     /// Removes segments that were truncated, purged or made active again.
-    pub(super) fn forget<'a>(&mut self, gone: impl Iterator<Item = &'a Arc<SegmentFile>> + Clone) {
+    pub(super) fn forget<'a>(
+        &mut self,
+        removed: impl Iterator<Item = &'a Arc<SegmentFile>> + Clone,
+    ) {
         self.segments
-            .retain(|(segment, _)| !gone.clone().any(|gone| Arc::ptr_eq(gone, segment)));
+            .retain(|(segment, _)| !removed.clone().any(|it| Arc::ptr_eq(it, segment)));
     }
 }
 
@@ -74,21 +77,21 @@ impl LogInner {
         let cut = file.set_length(length);
         cut.and_then(|()| file.sync())
             .map_err(|error| self.failure(&segment.path, error))?;
-        let facts = {
+        let summary = {
             let mut state = self.state.lock();
-            let facts = state.sealed_facts(segment);
-            if let Some(facts) = &facts {
-                state.synced = state.synced.max(facts.end()).min(state.written);
+            let summary = state.sealed_summary(segment);
+            if let Some(summary) = &summary {
+                state.synced = state.synced.max(summary.end()).min(state.written);
                 state.journaled = state.journaled.max(state.synced);
                 state.durable = state.durable.max(state.synced);
             }
-            facts
+            summary
         };
-        if let (Some(facts), Some(index)) = (facts, segment.index()) {
+        if let (Some(summary), Some(index)) = (summary, segment.index()) {
             let disk = &*self.shared.disk;
-            write_index(disk, &segment.index_path(), &index.encode(&facts));
+            write_index(disk, &segment.index_path(), &index.encode(&summary));
             // A purge may have deleted the segment's files meanwhile.
-            if self.state.lock().sealed_facts(segment).is_none() {
+            if self.state.lock().sealed_summary(segment).is_none() {
                 let _ = remove_if_there(disk, &segment.index_path());
             }
         }
@@ -99,10 +102,10 @@ impl LogInner {
 }
 
 impl LogMemoryState {
-    fn sealed_facts(&self, segment: &Arc<SegmentFile>) -> Option<SegmentSummary> {
+    fn sealed_summary(&self, segment: &Arc<SegmentFile>) -> Option<SegmentSummary> {
         let mut sealed = self.sealed.iter().rev();
         sealed
             .find(|known| Arc::ptr_eq(&known.file, segment))
-            .map(|known| known.facts)
+            .map(|known| known.summary)
     }
 }

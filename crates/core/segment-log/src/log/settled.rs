@@ -105,7 +105,10 @@ impl LogInner {
     /// is larger.
     pub(super) fn keep_for_cleaner(&self, state: &LogMemoryState, bytes: u64) {
         let largest = match state.settings.is_compacted {
-            true => state.facts().map(|facts| facts.bytes).fold(bytes, u64::max),
+            true => state
+                .summaries()
+                .map(|summary| summary.bytes)
+                .fold(bytes, u64::max),
             false => 0,
         };
         self.shared

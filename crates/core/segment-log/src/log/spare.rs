@@ -23,7 +23,10 @@ impl LogInner {
         let wanted = {
             let state = self.state.lock();
             let bytes = state.settings.segment_bytes;
-            let active = state.active.as_ref().map_or(0, |active| active.facts.bytes);
+            let active = state
+                .active
+                .as_ref()
+                .map_or(0, |active| active.summary.bytes);
             // Only `page-cache` appends write on the caller's thread, so only they need a spare. A log that has never
             // filled a segment gets none, because it may never fill one.
             let is_busy = state.settings.durability == Durability::PageCache

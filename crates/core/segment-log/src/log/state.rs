@@ -100,25 +100,25 @@ impl LogMemoryState {
     }
 
     /// The summaries of all segments, ascending.
-    pub(super) fn facts(&self) -> impl DoubleEndedIterator<Item = &SegmentSummary> {
-        let sealed = self.sealed.iter().map(|segment| &segment.facts);
-        sealed.chain(self.active.as_ref().map(|active| &active.facts))
+    pub(super) fn summaries(&self) -> impl DoubleEndedIterator<Item = &SegmentSummary> {
+        let sealed = self.sealed.iter().map(|segment| &segment.summary);
+        sealed.chain(self.active.as_ref().map(|active| &active.summary))
     }
 
     pub(super) fn segment_infos(&self) -> Vec<SegmentInfo> {
-        let sealed = self.sealed.iter().map(|s| (&s.facts, &s.file, true));
-        let active = self.active.iter().map(|a| (&a.facts, &a.file, false));
+        let sealed = self.sealed.iter().map(|s| (&s.summary, &s.file, true));
+        let active = self.active.iter().map(|a| (&a.summary, &a.file, false));
         sealed
             .chain(active)
-            .map(|(facts, file, sealed)| SegmentInfo {
-                base_offset: facts.name.base_offset,
-                base_index: facts.name.base_index,
-                end_offset: facts.end_offset,
-                end_index: facts.end_index,
-                bytes: facts.bytes,
-                max_timestamp: facts.max_timestamp,
-                first_append: facts.first_append,
-                last_append: facts.last_append,
+            .map(|(summary, file, sealed)| SegmentInfo {
+                base_offset: summary.name.base_offset,
+                base_index: summary.name.base_index,
+                end_offset: summary.end_offset,
+                end_index: summary.end_index,
+                bytes: summary.bytes,
+                max_timestamp: summary.max_timestamp,
+                first_append: summary.first_append,
+                last_append: summary.last_append,
                 sealed,
                 damaged: file.damaged.load(Ordering::Relaxed),
             })
@@ -147,7 +147,7 @@ impl LogMemoryState {
         );
         debug_assert!(self.written <= self.end, "written end above the end");
         debug_assert!(
-            self.facts()
+            self.summaries()
                 .next_back()
                 .is_none_or(|f| f.end_index == self.end.index && f.end_offset == self.end.offset),
             "the last segment ends elsewhere than the log"

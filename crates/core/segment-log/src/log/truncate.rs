@@ -25,7 +25,7 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// The truncation point within a segment, and the metadata of the remaining part.
 struct TruncationPoint {
     end: EndPosition,
-    facts: SegmentSummary,
+    summary: SegmentSummary,
     index: SparseIndex,
     file: Option<Arc<dyn DiskFile>>,
 }
@@ -51,7 +51,7 @@ impl Log {
     /// A [`TruncateError::Failed`] that is not final can be retried.
     pub fn truncate_after(&self, last: Option<LogIndex>) -> Result<(), TruncateError> {
         let _cut = self.inner.cutting.lock();
-        let _round = self.inner.flushing.lock();
+        let _flushing = self.inner.flushing.lock();
         let mut writer = self.inner.writer.lock();
         self.inner.truncate(&mut writer, last).inspect_err(|error| {
             if let TruncateError::Failed(failed) = error {
@@ -99,7 +99,7 @@ impl LogInner {
             return Ok(());
         };
         let cut = self.find_cut(&at, end);
-        let cut = cut.inspect_err(|error| at.mark(error))?;
+        let cut = cut.inspect_err(|error| at.mark_damaged(error))?;
         self.lower_recorded_end(writer, Some(cut.end))?;
         writer.leftovers = Some(self.state.lock().cut(cut, writer));
         self.count_file(writer);
@@ -144,12 +144,12 @@ impl LogInner {
         at: &LocatedSegment,
         end: LogIndex,
     ) -> Result<TruncationPoint, ReadLogError> {
-        let base = at.facts.name;
+        let base = at.summary.name;
         let mut cut = TruncationPoint {
             end: base.base(),
-            facts: SegmentSummary {
-                first_append: at.facts.first_append,
-                last_append: at.facts.last_append,
+            summary: SegmentSummary {
+                first_append: at.summary.first_append,
+                last_append: at.summary.last_append,
                 ..SegmentSummary::empty(base)
             },
             index: SparseIndex::default(),
@@ -164,7 +164,7 @@ impl LogInner {
         // Scan from the start, to recompute the summary and the index of the remaining entries.
         opened.from = ScanCursor::start_of(base);
         // A damaged header could hide an abort marker.
-        let depth = match at.facts.aborted_from {
+        let depth = match at.summary.aborted_from {
             Some(_) => ScanDepth::Checked(&at.segment.verified),
             None => ScanDepth::Headers,
         };
@@ -173,7 +173,7 @@ impl LogInner {
                 return ControlFlow::Break(());
             }
             cut.index.count(
-                &mut cut.facts,
+                &mut cut.summary,
                 &visited.header,
                 visited.aborted(),
                 at.interval,
@@ -183,7 +183,7 @@ impl LogInner {
         if walked.at.index < end {
             return Err(at.damage_that_ended(walked));
         }
-        cut.end = cut.facts.end();
+        cut.end = cut.summary.end();
         cut.file = Some(opened.file);
         Ok(cut)
     }
@@ -195,7 +195,7 @@ impl LogInner {
             let synced = disk.sync_directory(&self.path);
             synced.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))
         };
-        if self.state.lock().facts().next().is_none() {
+        if self.state.lock().summaries().next().is_none() {
             // No segment remains whose name would mark earlier ones as purged, so delete the purged ones now.
             let finished = self.shared.deletions.finish(&self.path);
             finished.map_err(|error| SyncFailed::of_directory_sync(&self.path, error))?;
@@ -245,13 +245,13 @@ impl LogMemoryState {
         let mut removed = Vec::new();
         if let Some(active) = self
             .active
-            .take_if(|active| active.facts.name.base_index >= cut.end.index)
+            .take_if(|active| active.summary.name.base_index >= cut.end.index)
         {
             removed.push(active.file);
         }
         while let Some(sealed) = self
             .sealed
-            .pop_back_if(|sealed| sealed.facts.name.base_index >= cut.end.index)
+            .pop_back_if(|sealed| sealed.summary.name.base_index >= cut.end.index)
         {
             removed.insert(0, sealed.file);
         }
@@ -281,20 +281,20 @@ impl LogMemoryState {
             // The file may have been closed since, to free a handle.
             sealed.file.attach(file.clone());
             self.active = Some(ActiveSegment {
-                facts: sealed.facts,
+                summary: sealed.summary,
                 index: SparseIndex::default(),
                 file: sealed.file,
             });
         }
         let active = self.active.as_mut()?;
-        active.facts = cut.facts;
+        active.summary = cut.summary;
         active.index = cut.index;
-        active.file.set_written(cut.facts.bytes);
-        active.file.verified.lock().forget_from(cut.facts.bytes);
+        active.file.set_written(cut.summary.bytes);
+        active.file.verified.lock().forget_from(cut.summary.bytes);
         Some(ShortenedSegment {
             segment: active.file.clone(),
             file,
-            end: cut.facts.bytes,
+            end: cut.summary.bytes,
         })
     }
 

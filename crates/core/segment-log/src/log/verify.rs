@@ -42,11 +42,11 @@ impl Log {
             .state
             .lock()
             .locate(SeekTarget::Index(base), Offset::ZERO);
-        let Some(at) = located.filter(|at| at.facts.name.base_index == base) else {
+        let Some(at) = located.filter(|at| at.summary.name.base_index == base) else {
             return Ok(None);
         };
         // Sealed in memory but not fully written yet.
-        if at.segment.written() < at.facts.bytes {
+        if at.segment.written() < at.summary.bytes {
             return Ok(None);
         }
         match self.inner.unless_cut(&at, self.verify_batches(&at)) {
@@ -55,20 +55,20 @@ impl Log {
                 file,
                 byte,
                 reason,
-                missing: base..at.facts.end_index,
+                missing: base..at.summary.end_index,
             })),
             Err(error) => Err(error),
         }
     }
 
     fn verify_batches(&self, at: &LocatedSegment) -> Result<(), ReadLogError> {
-        let name = at.facts.name;
+        let name = at.summary.name;
         let Some(mut opened) = self.inner.open(at, SeekTarget::Index(name.base_index))? else {
             return Ok(());
         };
         opened.from = ScanCursor::start_of(name);
         let walked = at.walk(&opened, ScanDepth::Batches, |_| ControlFlow::Continue(()))?;
-        match walked.at.index == at.facts.end_index && walked.at.offset == at.facts.end_offset {
+        match walked.at.index == at.summary.end_index && walked.at.offset == at.summary.end_offset {
             true => Ok(()),
             false => Err(at.damage_that_ended(walked)),
         }

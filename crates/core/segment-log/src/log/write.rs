@@ -94,12 +94,12 @@ impl LogInner {
         if let (Ok(()), Some(terms)) = (&outcome, &terms) {
             outcome = self.write_terms(terms);
         }
-        for run in staged.chunk_by(|a, b| Arc::ptr_eq(&a.segment, &b.segment)) {
+        for entries in staged.chunk_by(|a, b| Arc::ptr_eq(&a.segment, &b.segment)) {
             if outcome.is_ok() {
                 outcome = self
-                    .write_run(writer, run, is_synced, step_max)
+                    .write_to_segment(writer, entries, is_synced, step_max)
                     .map(|written| {
-                        count += run.len();
+                        count += entries.len();
                         bytes += written;
                     });
             }
@@ -141,14 +141,14 @@ impl LogInner {
     }
 
     /// Writes entries that belong to one segment, and returns their size in bytes.
-    fn write_run(
+    fn write_to_segment(
         &self,
         writer: &mut LogWriter,
-        run: &[StagedEntry],
+        entries: &[StagedEntry],
         is_synced: bool,
         step_max: u64,
     ) -> Result<u64, SyncFailed> {
-        let (Some(first), Some(last)) = (run.first(), run.last()) else {
+        let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
             return Ok(0);
         };
         let end = last.position + last.batch.total_bytes() as u64;
@@ -157,7 +157,7 @@ impl LogInner {
             self.zero_fill(current, first.position, end, step_max);
         }
         let at = FilePosition::new(first.position);
-        let parts: Vec<_> = run
+        let parts: Vec<_> = entries
             .iter()
             .flat_map(|staged| staged.batch.parts())
             .map(IoSlice::new)
@@ -238,7 +238,7 @@ impl LogInner {
         if !same {
             let is_first = {
                 let state = self.state.lock();
-                let first = state.facts().next();
+                let first = state.summaries().next();
                 first.is_none_or(|first| first.name == segment.name)
             };
             let file = self.create(writer, &segment.path, is_first)?;

@@ -49,7 +49,7 @@ impl LogRepair {
             offset: range.first_offset,
         };
         self.shared.recorded_ends.lower(&self.path, Some(end))?;
-        self.noted = self.noted.map(|noted| noted.min(end));
+        self.recorded = self.recorded.map(|recorded| recorded.min(end));
         self.reached = self.reached.map(|reached| reached.min(index));
         // Newest first: a crash must not leave a later segment without the ones before.
         while let Some(last) = self.segments.last()
@@ -66,9 +66,9 @@ impl LogRepair {
         {
             damaged.end = None;
             damaged
-                .runs
-                .retain(|run| run.index.is_some_and(|first| first < index));
-            damaged.next_run = damaged.next_run.min(damaged.runs.len());
+                .spans
+                .retain(|span| span.index.is_some_and(|first| first < index));
+            damaged.next_span = damaged.next_span.min(damaged.spans.len());
         }
         self.index = None;
         self.rebuild_without_copies()
@@ -77,15 +77,17 @@ impl LogRepair {
     /// Whether the segment at list position `at` begins at `begins` and lies entirely above the recorded end. If the
     /// copies do not connect to such a segment, it is a leftover of an interrupted truncation.
     pub(super) fn is_leftover(&self, at: usize, begins: LogIndex) -> bool {
-        let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
-        let piece = self.segments.get(at);
-        piece.is_some_and(|piece| piece.name.base_index == begins && begins >= noted)
+        let recorded = self
+            .recorded
+            .map_or(LogIndex::ZERO, |recorded| recorded.index);
+        let segment = self.segments.get(at);
+        segment.is_some_and(|segment| segment.name.base_index == begins && begins >= recorded)
     }
 
-    /// Deletes all segments after list position `behind`. The required end of the last remaining segment is then
+    /// Deletes all segments after list position `last_kept`. The required end of the last remaining segment is then
     /// unknown.
-    pub(super) fn drop_leftovers(&mut self, behind: usize) -> Result<(), RepairError> {
-        while self.segments.len() > behind + 1
+    pub(super) fn drop_leftovers(&mut self, last_kept: usize) -> Result<(), RepairError> {
+        while self.segments.len() > last_kept + 1
             && let Some(last) = self.segments.pop()
         {
             if last.is_there {
@@ -126,7 +128,7 @@ impl LogRepair {
         if is_other || is_beyond {
             // A reset: the recorded end refers to entries that are no longer needed.
             self.shared.recorded_ends.lower(&self.path, None)?;
-            self.noted = None;
+            self.recorded = None;
         }
         if is_other {
             // Delete the segments first: after a crash, their entries would be mistaken for those after the new start.

@@ -1,5 +1,5 @@
-//! Rebuilds a segment from the old file's runs of valid batches and from other replicas' copies of the missing entries.
-//! The new file replaces the old one once it is complete and synced.
+//! Rebuilds a segment from the old file's spans of valid batches and from other replicas' copies of the missing
+//! entries. The new file replaces the old one once it is complete and synced.
 
 mod new_file;
 
@@ -10,7 +10,7 @@ use model::LogIndex;
 use model::batch::{Batch, BatchHeader};
 
 use super::error::{FillError, RepairError};
-use super::spans::{RunSearch, ValidRun};
+use super::spans::{SpanSearch, ValidSpan};
 use super::survey::{DamagedSegment, SegmentCondition, SurveyedSegment, io_error};
 use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
@@ -23,7 +23,7 @@ use crate::term_table::TermTable;
 
 /// Suffix of a segment file being rebuilt. Leftovers can be deleted.
 const SUFFIX: &str = ".repair";
-/// The most bytes of an old run that are copied at once.
+/// The most bytes of an old span that are copied at once.
 const COPY_BYTES: usize = 1 << 20;
 
 /// The result of [`LogRepair::fill`].
@@ -39,7 +39,7 @@ pub struct Filled {
 pub(super) struct RebuiltFile {
     path: PathBuf,
     out: Arc<dyn DiskFile>,
-    facts: SegmentSummary,
+    summary: SegmentSummary,
     index: SparseIndex,
 }
 
@@ -58,13 +58,13 @@ struct RebuildContext<'a> {
 }
 
 /// Borrows a repair's fields other than `segments`.
-macro_rules! around {
+macro_rules! context {
     ($repair:expr) => {
         RebuildContext {
             shared: &$repair.shared,
             path: &$repair.path,
             terms: &$repair.terms,
-            ends: [$repair.first(), $repair.noted],
+            ends: [$repair.first(), $repair.recorded],
             durable: $repair.durable_index(),
             is_end_known: $repair.reached.is_some(),
             interval: $repair.settings.index_interval_bytes,
@@ -89,7 +89,7 @@ impl LogRepair {
     /// # Errors
     /// The copies do not match the missing entries, or I/O failed, which restarts that file's repair.
     pub fn fill(&mut self, first: LogIndex, batches: &[Batch]) -> Result<Filled, FillError> {
-        let begins_there = |piece: &SurveyedSegment| match &piece.state {
+        let begins_there = |segment: &SurveyedSegment| match &segment.state {
             SegmentCondition::Damaged(damaged) => damaged.first_missing() == first,
             SegmentCondition::Intact(_) => false,
         };
@@ -112,8 +112,8 @@ impl LogRepair {
                 }
             }
         }
-        let piece = self.segments.get(at);
-        let next = piece.and_then(|piece| piece.missing(self).into_iter().next());
+        let segment = self.segments.get(at);
+        let next = segment.and_then(|segment| segment.missing(self).into_iter().next());
         Ok(Filled { taken, next })
     }
 
@@ -121,22 +121,22 @@ impl LogRepair {
     /// may start inside a batch, leaving the old offset (not checksummed) in front of a foreign, checksummed body.
     /// Returns false if that entry is not in a damaged file. Blocks.
     pub fn distrust_before(&mut self, first: LogIndex) -> Result<bool, RepairError> {
-        let around = around!(self);
-        for piece in &mut self.segments {
-            let name = piece.name;
-            let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+        let context = context!(self);
+        for segment in &mut self.segments {
+            let name = segment.name;
+            let SegmentCondition::Damaged(damaged) = &mut segment.state else {
                 continue;
             };
-            let ends_there = |run: &ValidRun| run.end_index() == Some(first);
-            let Some(at) = damaged.runs.iter().position(ends_there) else {
+            let ends_there = |span: &ValidSpan| span.end_index() == Some(first);
+            let Some(at) = damaged.spans.iter().position(ends_there) else {
                 continue;
             };
-            let run = damaged.runs.remove(at);
-            if let Some(rest) = around.without_last(name, run)? {
-                damaged.runs.insert(at, rest);
+            let span = damaged.spans.remove(at);
+            if let Some(rest) = context.without_last(name, span)? {
+                damaged.spans.insert(at, rest);
             }
-            damaged.next_run = 0;
-            around.give_up(piece);
+            damaged.next_span = 0;
+            context.give_up(segment);
             return Ok(true);
         }
         Ok(false)
@@ -166,18 +166,18 @@ impl LogRepair {
         index: LogIndex,
         batch: &Batch,
     ) -> Result<Option<CopyOutcome>, FillError> {
-        let around = around!(self);
-        let Some(piece) = self.segments.get_mut(at) else {
+        let context = context!(self);
+        let Some(segment) = self.segments.get_mut(at) else {
             return Ok(None);
         };
-        let taken = around.open(piece).and_then(|()| match &piece.state {
+        let taken = context.open(segment).and_then(|()| match &segment.state {
             SegmentCondition::Damaged(damaged) if damaged.at().index == index => {
-                around.take(piece, batch).map(Some)
+                context.take(segment, batch).map(Some)
             }
             _ => Ok(None),
         });
         if let Err(FillError::Repair(_)) = &taken {
-            around.give_up(piece);
+            context.give_up(segment);
         }
         taken
     }
@@ -186,26 +186,29 @@ impl LogRepair {
     pub(super) fn rebuild_without_copies(&mut self) -> Result<(), RepairError> {
         let nothing_missing: Vec<usize> = (0..)
             .zip(&self.segments)
-            .filter(|(_, piece)| !piece.is_intact() && piece.missing(self).is_empty())
-            .filter(|(_, piece)| self.reached.is_some() || !piece.hides_tail())
+            .filter(|(_, segment)| !segment.is_intact() && segment.missing(self).is_empty())
+            .filter(|(_, segment)| self.reached.is_some() || !segment.hides_tail())
             .map(|(at, _)| at)
             .collect();
         for at in nothing_missing {
-            let around = around!(self);
-            let Some(piece) = self.segments.get_mut(at) else {
+            let context = context!(self);
+            let Some(segment) = self.segments.get_mut(at) else {
                 continue;
             };
-            match around.open(piece).and_then(|()| around.advance(piece)) {
+            match context
+                .open(segment)
+                .and_then(|()| context.advance(segment))
+            {
                 Ok(()) => {}
                 Err(FillError::Repair(error)) => {
-                    around.give_up(piece);
+                    context.give_up(segment);
                     return Err(error);
                 }
-                Err(_) => around.give_up(piece),
+                Err(_) => context.give_up(segment),
             }
         }
-        self.segments.retain(|piece| match &piece.state {
-            SegmentCondition::Intact(facts) => facts.bytes > 0 || piece.is_there,
+        self.segments.retain(|segment| match &segment.state {
+            SegmentCondition::Intact(summary) => summary.bytes > 0 || segment.is_there,
             SegmentCondition::Damaged(_) => true,
         });
         Ok(())
@@ -214,21 +217,21 @@ impl LogRepair {
 
 impl RebuiltFile {
     pub(super) fn at(&self) -> EndPosition {
-        self.facts.end()
+        self.summary.end()
     }
 }
 
 impl DamagedSegment {
-    /// The first missing entry: after the new file and the runs that directly follow it.
+    /// The first missing entry: after the new file and the spans that directly follow it.
     fn first_missing(&self) -> LogIndex {
         let mut at = self.at();
-        for run in self.runs.iter().skip(self.next_run) {
-            match run.end_index() {
-                Some(index) if run.index == Some(at.index) => {
-                    let offset = run.end_offset;
+        for span in self.spans.iter().skip(self.next_span) {
+            match span.end_index() {
+                Some(index) if span.index == Some(at.index) => {
+                    let offset = span.end_offset;
                     at = EndPosition { index, offset };
                 }
-                _ if run.starts_before(at) => {}
+                _ if span.starts_before(at) => {}
                 _ => break,
             }
         }
@@ -237,29 +240,30 @@ impl DamagedSegment {
 }
 
 impl RebuildContext<'_> {
-    /// Checks one copied entry and appends it to the new file, unless the old file's next run already holds it.
-    fn take(&self, piece: &mut SurveyedSegment, batch: &Batch) -> Result<CopyOutcome, FillError> {
-        let name = piece.name;
-        let is_there = piece.is_there;
-        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+    /// Checks one copied entry and appends it to the new file, unless the old file's next span already holds it.
+    fn take(&self, segment: &mut SurveyedSegment, batch: &Batch) -> Result<CopyOutcome, FillError> {
+        let name = segment.name;
+        let is_there = segment.is_there;
+        let SegmentCondition::Damaged(damaged) = &mut segment.state else {
             return Ok(CopyOutcome::Met);
         };
         let at = damaged.at();
         self.check(at, batch)?;
         if self.meets(name, damaged, at, batch)? {
-            self.advance(piece)?;
+            self.advance(segment)?;
             return Ok(CopyOutcome::Met);
         }
         damaged.check_end(at, batch.header())?;
         let bytes = batch.total_bytes() as u64;
         if let Some(build) = &mut damaged.build {
-            let is_full = build.facts.bytes > 0 && build.facts.bytes + bytes > self.segment_bytes;
+            let is_full =
+                build.summary.bytes > 0 && build.summary.bytes + bytes > self.segment_bytes;
             if is_full && !is_there {
-                return self.roll(piece);
+                return self.roll(segment);
             }
             self.write(build, &batch.parts(), std::slice::from_ref(batch))?;
         }
-        self.advance(piece)?;
+        self.advance(segment)?;
         Ok(CopyOutcome::Copied)
     }
 
@@ -288,7 +292,7 @@ impl RebuildContext<'_> {
         })
     }
 
-    /// Whether the next run starts with this entry. Skips runs that the copies have proved spurious.
+    /// Whether the next span starts with this entry. Skips spans that the copies have proved spurious.
     fn meets(
         &self,
         name: SegmentName,
@@ -296,48 +300,48 @@ impl RebuildContext<'_> {
         at: EndPosition,
         batch: &Batch,
     ) -> Result<bool, FillError> {
-        while let Some(run) = damaged.runs.get_mut(damaged.next_run) {
-            match run.index {
+        while let Some(span) = damaged.spans.get_mut(damaged.next_span) {
+            match span.index {
                 Some(index) if index > at.index => return Ok(false),
                 Some(_) => {}
-                None if run.offset > at.offset => return Ok(false),
-                None if run.offset == at.offset && batch.header().is_internal() => {
+                None if span.offset > at.offset => return Ok(false),
+                None if span.offset == at.offset && batch.header().is_internal() => {
                     return Ok(false);
                 }
-                None if run.offset == at.offset
-                    && self.first_of(name, run)?.as_ref() == Some(batch) =>
+                None if span.offset == at.offset
+                    && self.first_of(name, span)?.as_ref() == Some(batch) =>
                 {
-                    run.index = Some(at.index);
+                    span.index = Some(at.index);
                     return Ok(true);
                 }
                 None => {}
             }
-            damaged.next_run += 1;
+            damaged.next_span += 1;
         }
         Ok(false)
     }
 
-    fn first_of(&self, name: SegmentName, run: &ValidRun) -> Result<Option<Batch>, RepairError> {
+    fn first_of(&self, name: SegmentName, span: &ValidSpan) -> Result<Option<Batch>, RepairError> {
         let path = self.path.join(name.log_file());
         let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
         let search = self.search(&file, name);
-        let first = search.batch(&mut ScanBuffer::default(), run.start);
+        let first = search.batch(&mut ScanBuffer::default(), span.start);
         Ok(first.map_err(io_error(&path))?.ok())
     }
 
     fn without_last(
         &self,
         name: SegmentName,
-        run: ValidRun,
-    ) -> Result<Option<ValidRun>, RepairError> {
+        span: ValidSpan,
+    ) -> Result<Option<ValidSpan>, RepairError> {
         let path = self.path.join(name.log_file());
         let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
-        let shorter = self.search(&file, name).without_last(run);
+        let shorter = self.search(&file, name).without_last(span);
         shorter.map_err(io_error(&path))
     }
 
-    fn search<'a>(&'a self, file: &'a dyn DiskFile, name: SegmentName) -> RunSearch<'a> {
-        RunSearch {
+    fn search<'a>(&'a self, file: &'a dyn DiskFile, name: SegmentName) -> SpanSearch<'a> {
+        SpanSearch {
             file,
             name,
             terms: self.terms,
@@ -348,26 +352,26 @@ impl RebuildContext<'_> {
         }
     }
 
-    /// Appends the runs that follow without a gap, and installs the file once nothing is missing.
-    fn advance(&self, piece: &mut SurveyedSegment) -> Result<(), FillError> {
-        let name = piece.name;
-        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+    /// Appends the spans that follow without a gap, and installs the file once nothing is missing.
+    fn advance(&self, segment: &mut SurveyedSegment) -> Result<(), FillError> {
+        let name = segment.name;
+        let SegmentCondition::Damaged(damaged) = &mut segment.state else {
             return Ok(());
         };
         let Some(build) = &mut damaged.build else {
             return Ok(());
         };
-        while let Some(run) = damaged.runs.get(damaged.next_run) {
+        while let Some(span) = damaged.spans.get(damaged.next_span) {
             let at = build.at();
-            if run.index == Some(at.index) && run.offset == at.offset {
-                self.copy(name, run, build)?;
-                // A run falls short if it has become damaged since the survey.
-                let fell_short = run.end_index().is_some_and(|end| build.at().index < end);
+            if span.index == Some(at.index) && span.offset == at.offset {
+                self.copy(name, span, build)?;
+                // A span falls short if it has become damaged since the survey.
+                let fell_short = span.end_index().is_some_and(|end| build.at().index < end);
                 damaged.is_unclear |= fell_short;
-            } else if !run.starts_before(at) {
+            } else if !span.starts_before(at) {
                 break;
             }
-            damaged.next_run += 1;
+            damaged.next_span += 1;
         }
         let at = build.at();
         let is_whole = match damaged.end {
@@ -375,22 +379,22 @@ impl RebuildContext<'_> {
             // Valid entries after the recorded end may have been acknowledged, so the copies must reach them.
             None => {
                 let is_known = self.is_end_known || !damaged.hides_tail();
-                is_known && at.index >= self.durable && damaged.next_run >= damaged.runs.len()
+                is_known && at.index >= self.durable && damaged.next_span >= damaged.spans.len()
             }
         };
         if is_whole {
-            self.finish(piece)?;
+            self.finish(segment)?;
         }
         Ok(())
     }
 }
 
 impl DamagedSegment {
-    /// Checks that a copied entry does not overlap the next undamaged run or the next segment.
+    /// Checks that a copied entry does not overlap the next undamaged span or the next segment.
     fn check_end(&self, at: EndPosition, header: &BatchHeader) -> Result<(), FillError> {
-        let run = self.runs.get(self.next_run);
-        let run = run.and_then(|run| Some((run.index?, run.offset)));
-        let bounds = run
+        let span = self.spans.get(self.next_span);
+        let span = span.and_then(|span| Some((span.index?, span.offset)));
+        let bounds = span
             .into_iter()
             .chain(self.end.map(|end| (end.index, end.offset)));
         for (index, expected) in bounds {

@@ -5,7 +5,7 @@ use std::io;
 use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{LogIndex, Offset};
 
-use super::spans::{RunSearch, RunStart, RunStop};
+use super::spans::{SpanSearch, SpanStart, SpanStop};
 use crate::segment::IndexEntry;
 use crate::segment::scan::ScanBuffer;
 
@@ -16,31 +16,31 @@ const CHUNK_BYTES: u64 = 64 << 10;
 
 /// Searches after one damaged range.
 pub(super) struct Resync<'a> {
-    pub(super) search: &'a RunSearch<'a>,
+    pub(super) search: &'a SpanSearch<'a>,
     /// End offset of the records before the damage. No later batch can begin below it.
     pub(super) offset_min: Offset,
 }
 
 impl Resync<'_> {
-    /// The start of the next run; `None` if no valid batch follows.
-    pub(super) fn next_run(
+    /// The start of the next span; `None` if no valid batch follows.
+    pub(super) fn next_span(
         &self,
-        window: &mut ScanBuffer,
-        stop: &RunStop,
-    ) -> io::Result<Option<RunStart>> {
+        buffer: &mut ScanBuffer,
+        stop: &SpanStop,
+    ) -> io::Result<Option<SpanStart>> {
         let mut from = stop.position + 1;
         let length = self.search.file.length();
         loop {
             let anchor = self.anchor_from(from);
             let until = anchor.map_or(length, |anchor| anchor.position.min(length));
-            if let Some(found) = self.scan(window, from..until, stop)? {
+            if let Some(found) = self.scan(buffer, from..until, stop)? {
                 return Ok(Some(found));
             }
             let Some(anchor) = anchor else {
                 return Ok(None);
             };
-            if self.is_valid(window, &anchor)? {
-                return Ok(Some(RunStart {
+            if self.is_valid(buffer, &anchor)? {
+                return Ok(Some(SpanStart {
                     position: anchor.position,
                     offset: anchor.offset,
                     index: Some(anchor.index),
@@ -56,8 +56,8 @@ impl Resync<'_> {
         anchors.get(at).copied()
     }
 
-    fn is_valid(&self, window: &mut ScanBuffer, anchor: &IndexEntry) -> io::Result<bool> {
-        let batch = self.search.batch(window, anchor.position)?;
+    fn is_valid(&self, buffer: &mut ScanBuffer, anchor: &IndexEntry) -> io::Result<bool> {
+        let batch = self.search.batch(buffer, anchor.position)?;
         Ok(batch.is_ok_and(|batch| {
             let term = self.search.terms.term_at(anchor.index);
             let header = batch.header();
@@ -69,29 +69,29 @@ impl Resync<'_> {
     /// has no offset of its own to identify it.
     fn scan(
         &self,
-        window: &mut ScanBuffer,
+        buffer: &mut ScanBuffer,
         range: std::ops::Range<u64>,
-        stop: &RunStop,
-    ) -> io::Result<Option<RunStart>> {
+        stop: &SpanStop,
+    ) -> io::Result<Option<SpanStart>> {
         let mut is_first = range.start == stop.position + 1;
         let mut at = range.start;
         while at < range.end {
             let wanted = CHUNK_BYTES + HEADER_BYTES as u64;
             let length = self.search.file.length();
-            let chunk = window.get(self.search.file, at, wanted, length)?;
+            let chunk = buffer.get(self.search.file, at, wanted, length)?;
             let candidates = (0..(range.end - at).min(CHUNK_BYTES)).filter(|n| {
                 let head = chunk.get(*n as usize..).unwrap_or_default();
                 head.get(MAGIC_AT) == Some(&2) && self.is_plausible(head)
             });
             for position in candidates.map(|n| at + n) {
-                let Ok(batch) = self.search.batch(window, position)? else {
+                let Ok(batch) = self.search.batch(buffer, position)? else {
                     continue;
                 };
                 let header = batch.header();
                 let index = stop.linked(position, header).filter(|_| is_first);
                 is_first = false;
                 if index.is_some() || !header.is_internal() {
-                    return Ok(Some(RunStart {
+                    return Ok(Some(SpanStart {
                         position,
                         offset: header.base_offset(),
                         index,
@@ -113,7 +113,7 @@ impl Resync<'_> {
     }
 }
 
-impl RunStop {
+impl SpanStop {
     /// The index of the batch at `position`, if it begins exactly where the bad batch's header says that the bad batch
     /// ends. The caller found nothing valid in between, so that header is correct.
     fn linked(&self, position: u64, header: &BatchHeader) -> Option<LogIndex> {

@@ -8,7 +8,7 @@ use model::batch::Batch;
 
 use super::LogRepair;
 use super::error::RepairError;
-use super::spans::RunSearch;
+use super::spans::SpanSearch;
 use super::survey::{SegmentCondition, SurveyedSegment, io_error};
 use super::tolerant_file::TolerantFile;
 use crate::segment::file::read_index;
@@ -29,37 +29,37 @@ impl LogRepair {
         range: Range<LogIndex>,
         max_bytes: usize,
     ) -> Result<Vec<(LogIndex, Batch)>, RepairError> {
-        let behind = self
+        let after = self
             .segments
-            .partition_point(|piece| piece.name.base_index <= range.start);
-        let Some(at) = behind.checked_sub(1) else {
+            .partition_point(|segment| segment.name.base_index <= range.start);
+        let Some(at) = after.checked_sub(1) else {
             return Ok(Vec::new());
         };
         let is_below = range.start < self.first_index();
         let readable = self.locate(at, range.start)?;
-        let (Some(readable), Some(piece), false) = (readable, self.segments.get(at), is_below)
+        let (Some(readable), Some(segment), false) = (readable, self.segments.get(at), is_below)
         else {
             return Ok(Vec::new());
         };
-        let name = piece.name;
+        let name = segment.name;
         let path = self.path.join(name.log_file());
         let file = self.shared.disk.open(&path).map_err(io_error(&path))?;
-        let search = RunSearch {
+        let search = SpanSearch {
             file: &TolerantFile::new(file),
             name,
             terms: &self.terms,
             anchors: &[],
-            ends: [self.first(), self.noted],
+            ends: [self.first(), self.recorded],
             offset_max: None,
             interval: self.settings.index_interval_bytes,
         };
         let mut next = readable.from;
-        let mut window = ScanBuffer::default();
+        let mut buffer = ScanBuffer::default();
         let mut found = Vec::new();
         let mut bytes = 0;
         while next.index < readable.end.min(range.end) {
             let batch = search
-                .batch(&mut window, next.position)
+                .batch(&mut buffer, next.position)
                 .map_err(io_error(&path))?;
             let sound = batch.ok().filter(|batch| {
                 let header = batch.header();
@@ -89,27 +89,27 @@ impl LogRepair {
         at: usize,
         index: LogIndex,
     ) -> Result<Option<RepairReadRange>, RepairError> {
-        let Some(piece) = self.segments.get(at) else {
+        let Some(segment) = self.segments.get(at) else {
             return Ok(None);
         };
-        match &piece.state {
-            SegmentCondition::Intact(facts) if index < facts.end_index => {
-                let facts = *facts;
-                let stored = self.stored_index(piece, &facts)?;
-                let base = facts.name;
+        match &segment.state {
+            SegmentCondition::Intact(summary) if index < summary.end_index => {
+                let summary = *summary;
+                let stored = self.stored_index(segment, &summary)?;
+                let base = summary.name;
                 let entry = stored
                     .as_ref()
                     .and_then(|stored| stored.at_or_before_index(index));
                 self.index = stored.map(|stored| (base.base_index, stored));
                 Ok(Some(RepairReadRange {
                     from: entry.map_or(ScanCursor::start_of(base), IndexEntry::cursor),
-                    end: facts.end_index,
+                    end: summary.end_index,
                 }))
             }
             SegmentCondition::Intact(_) => Ok(None),
-            SegmentCondition::Damaged(damaged) => Ok(damaged.runs.iter().find_map(|run| {
-                let from = run.cursor_before(index)?;
-                let end = run.end_index().filter(|end| index < *end)?;
+            SegmentCondition::Damaged(damaged) => Ok(damaged.spans.iter().find_map(|span| {
+                let from = span.cursor_before(index)?;
+                let end = span.end_index().filter(|end| index < *end)?;
                 Some(RepairReadRange { from, end })
             })),
         }
@@ -117,17 +117,17 @@ impl LogRepair {
 
     fn stored_index(
         &self,
-        piece: &SurveyedSegment,
-        facts: &SegmentSummary,
+        segment: &SurveyedSegment,
+        summary: &SegmentSummary,
     ) -> Result<Option<Arc<SparseIndex>>, RepairError> {
-        let base = piece.name.base_index;
+        let base = segment.name.base_index;
         if let Some((_, known)) = self.index.as_ref().filter(|(known, _)| *known == base) {
             return Ok(Some(known.clone()));
         }
-        let path = self.path.join(piece.name.index_file());
+        let path = self.path.join(segment.name.index_file());
         let stored = read_index(&*self.shared.disk, &path).map_err(io_error(&path))?;
-        let stored =
-            stored.filter(|(stored, _)| stored.bytes == facts.bytes && stored.name == facts.name);
+        let stored = stored
+            .filter(|(stored, _)| stored.bytes == summary.bytes && stored.name == summary.name);
         Ok(stored.map(|(_, index)| Arc::new(index)))
     }
 }

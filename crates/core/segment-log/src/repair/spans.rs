@@ -1,8 +1,8 @@
 //! Finds the valid batches of a damaged file and their log indexes.
 //!
 //! A batch stores its offset and term but not its index. Before the first damage, indexes are counted from the file
-//! name. After it, a run's indexes follow from any one batch whose index is known: one in the stored sparse index, the
-//! first of a term or of the log, or the one at the recorded end. Otherwise only the run's offset is known until the
+//! name. After it, a span's indexes follow from any one batch whose index is known: one in the stored sparse index, the
+//! first of a term or of the log, or the one at the recorded end. Otherwise only the span's offset is known until the
 //! copied entries reach it.
 
 use std::io;
@@ -17,35 +17,36 @@ use crate::segment::scan::{ScanBuffer, ScanCursor, checked};
 use crate::segment::{IndexEntry, SegmentName};
 use crate::term_table::TermTable;
 
-/// The known position of a batch within a run.
+/// The known position of a batch within a span.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RunMark {
-    /// The number of batches before this one in the run.
+pub(super) struct SpanPosition {
+    /// The number of batches before this one in the span.
     pub(super) nth: u64,
     pub(super) position: u64,
     pub(super) offset: Offset,
 }
 
-/// Contiguous valid batches of a file.
+/// A span: contiguous valid batches of a file.
 #[derive(Clone, Debug)]
-pub(super) struct ValidRun {
-    /// The index of the run's first entry; `None` while only its offset is known.
+pub(super) struct ValidSpan {
+    /// The index of the span's first entry; `None` while only its offset is known.
     pub(super) index: Option<LogIndex>,
     pub(super) offset: Offset,
     pub(super) end_offset: Offset,
     pub(super) count: u64,
     pub(super) start: u64,
     pub(super) end: u64,
-    pub(super) marks: Vec<RunMark>,
+    /// The positions of some of the batches, ascending, like a sparse index.
+    pub(super) positions: Vec<SpanPosition>,
 }
 
-impl ValidRun {
+impl ValidSpan {
     /// The end index (exclusive), if the first index is known.
     pub(super) fn end_index(&self) -> Option<LogIndex> {
         self.index.map(|index| index.plus(self.count))
     }
 
-    /// Whether the run starts before `at`, which makes it spurious.
+    /// Whether the span starts before `at`, which makes it spurious.
     pub(super) fn starts_before(&self, at: EndPosition) -> bool {
         match self.index {
             Some(index) => index < at.index,
@@ -57,19 +58,19 @@ impl ValidRun {
     pub(super) fn cursor_before(&self, index: LogIndex) -> Option<ScanCursor> {
         let first = self.index?;
         let nth = index.get().checked_sub(first.get())?;
-        let behind = self.marks.partition_point(|mark| mark.nth <= nth);
-        let mark = *self.marks.get(behind.checked_sub(1)?)?;
+        let after = self.positions.partition_point(|known| known.nth <= nth);
+        let known = *self.positions.get(after.checked_sub(1)?)?;
         Some(ScanCursor {
-            index: first.plus(mark.nth),
-            offset: mark.offset,
-            position: mark.position,
+            index: first.plus(known.nth),
+            offset: known.offset,
+            position: known.position,
         })
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct FoundRuns {
-    pub(super) runs: Vec<ValidRun>,
+pub(super) struct FoundSpans {
+    pub(super) spans: Vec<ValidSpan>,
     pub(super) damage: Option<FirstDamage>,
 }
 
@@ -80,8 +81,8 @@ pub(super) struct FirstDamage {
     pub(super) reason: String,
 }
 
-/// The input of a search for runs in one file.
-pub(super) struct RunSearch<'a> {
+/// The input of a search for spans in one file.
+pub(super) struct SpanSearch<'a> {
     pub(super) file: &'a dyn DiskFile,
     pub(super) name: SegmentName,
     pub(super) terms: &'a TermTable,
@@ -94,75 +95,75 @@ pub(super) struct RunSearch<'a> {
     pub(super) interval: u64,
 }
 
-pub(super) struct RunStart {
+pub(super) struct SpanStart {
     pub(super) position: u64,
     pub(super) offset: Offset,
     pub(super) index: Option<LogIndex>,
 }
 
-pub(super) struct RunStop {
+pub(super) struct SpanStop {
     pub(super) position: u64,
     pub(super) reason: String,
-    /// The bad batch's header, if it parses and continues the run.
+    /// The bad batch's header, if it parses and continues the span.
     pub(super) header: Option<BatchHeader>,
-    /// The bad batch's presumed index, if the run's indexes are known.
+    /// The bad batch's presumed index, if the span's indexes are known.
     pub(super) index: Option<LogIndex>,
 }
 
-impl RunSearch<'_> {
-    /// Reads the whole file and returns its runs.
-    pub(super) fn run(&self) -> io::Result<FoundRuns> {
-        let mut found = FoundRuns::default();
-        let mut window = ScanBuffer::default();
-        let mut start = Some(RunStart {
+impl SpanSearch<'_> {
+    /// Reads the whole file and returns its spans.
+    pub(super) fn find_all(&self) -> io::Result<FoundSpans> {
+        let mut found = FoundSpans::default();
+        let mut buffer = ScanBuffer::default();
+        let mut start = Some(SpanStart {
             position: 0,
             offset: self.name.base_offset,
             index: Some(self.name.base_index),
         });
         while let Some(from) = start {
-            let (run, stop) = self.one_run(&mut window, from)?;
-            if run.count > 0 {
-                found.runs.push(run);
+            let (span, stop) = self.one_span(&mut buffer, from)?;
+            if span.count > 0 {
+                found.spans.push(span);
             }
             let Some(stop) = stop else { break };
             found.damage.get_or_insert(FirstDamage {
                 byte: stop.position,
                 reason: stop.reason.clone(),
             });
-            let last = found.runs.last();
+            let last = found.spans.last();
             let resync = Resync {
                 search: self,
-                offset_min: last.map_or(self.name.base_offset, |run| run.end_offset),
+                offset_min: last.map_or(self.name.base_offset, |span| span.end_offset),
             };
-            start = resync.next_run(&mut window, &stop)?;
+            start = resync.next_span(&mut buffer, &stop)?;
         }
-        found.runs = consistent(found.runs);
+        found.spans = consistent(found.spans);
         Ok(found)
     }
 
     /// Collects the valid, contiguous batches starting at `from`.
-    fn one_run(
+    fn one_span(
         &self,
-        window: &mut ScanBuffer,
-        from: RunStart,
-    ) -> io::Result<(ValidRun, Option<RunStop>)> {
-        let mut run = ValidRun {
+        buffer: &mut ScanBuffer,
+        from: SpanStart,
+    ) -> io::Result<(ValidSpan, Option<SpanStop>)> {
+        let mut span = ValidSpan {
             index: from.index,
             offset: from.offset,
             end_offset: from.offset,
             count: 0,
             start: from.position,
             end: from.position,
-            marks: Vec::new(),
+            positions: Vec::new(),
         };
         let mut before: Option<BatchHeader> = None;
         let length = self.file.length();
-        while run.end < length {
-            let index = run.end_index();
-            let sound = self.batch(window, run.end)?;
+        while span.end < length {
+            let index = span.end_index();
+            let sound = self.batch(buffer, span.end)?;
             let sound = sound.and_then(|batch| {
                 let header = *batch.header();
-                match self.misfit(&header, run.end_offset, index, before) {
+                match self.misfit(&header, span.end_offset, index, before) {
                     Some(reason) => Err(reason),
                     None => Ok(header),
                 }
@@ -170,77 +171,77 @@ impl RunSearch<'_> {
             let header = match sound {
                 Ok(header) => header,
                 Err(reason) => {
-                    let header = self.header(window, run.end)?;
+                    let header = self.header(buffer, span.end)?;
                     let adjoining =
-                        header.filter(|h| self.misfit(h, run.end_offset, index, before).is_none());
-                    let stop = RunStop {
-                        position: run.end,
+                        header.filter(|h| self.misfit(h, span.end_offset, index, before).is_none());
+                    let stop = SpanStop {
+                        position: span.end,
                         reason,
                         header: adjoining,
                         index,
                     };
-                    return Ok((run, Some(stop)));
+                    return Ok((span, Some(stop)));
                 }
             };
             if index.is_none()
-                && let Some(index) = self.known_index(&header, run.end, before)
+                && let Some(index) = self.known_index(&header, span.end, before)
             {
-                run.index = index.get().checked_sub(run.count).map(LogIndex::new);
+                span.index = index.get().checked_sub(span.count).map(LogIndex::new);
             }
-            let due = run.marks.last();
-            if due.is_none_or(|last| run.end - last.position >= self.interval) {
-                run.marks.push(RunMark {
-                    nth: run.count,
-                    position: run.end,
+            let due = span.positions.last();
+            if due.is_none_or(|last| span.end - last.position >= self.interval) {
+                span.positions.push(SpanPosition {
+                    nth: span.count,
+                    position: span.end,
                     offset: header.base_offset(),
                 });
             }
-            run.count += 1;
-            run.end += header.total_bytes() as u64;
-            run.end_offset = header.end_offset();
+            span.count += 1;
+            span.end += header.total_bytes() as u64;
+            span.end_offset = header.end_offset();
             before = Some(header);
         }
-        Ok((run, None))
+        Ok((span, None))
     }
 
-    /// The run without its last batch; `None` if that leaves it empty.
-    pub(super) fn without_last(&self, mut run: ValidRun) -> io::Result<Option<ValidRun>> {
-        let last = run.count.saturating_sub(1);
-        run.marks.retain(|mark| mark.nth < last);
-        let from = run.marks.last().copied();
+    /// The span without its last batch; `None` if that leaves it empty.
+    pub(super) fn without_last(&self, mut span: ValidSpan) -> io::Result<Option<ValidSpan>> {
+        let last = span.count.saturating_sub(1);
+        span.positions.retain(|known| known.nth < last);
+        let from = span.positions.last().copied();
         let mut nth = from.map_or(0, |from| from.nth);
-        let mut position = from.map_or(run.start, |from| from.position);
-        let mut offset = from.map_or(run.offset, |from| from.offset);
-        let mut window = ScanBuffer::default();
+        let mut position = from.map_or(span.start, |from| from.position);
+        let mut offset = from.map_or(span.offset, |from| from.offset);
+        let mut buffer = ScanBuffer::default();
         while nth < last {
-            let Some(header) = self.header(&mut window, position)? else {
+            let Some(header) = self.header(&mut buffer, position)? else {
                 break;
             };
             position += header.total_bytes() as u64;
             offset = header.end_offset();
             nth += 1;
         }
-        run.marks.retain(|mark| mark.nth < nth);
-        run.count = nth;
-        run.end = position;
-        run.end_offset = offset;
-        Ok((nth > 0).then_some(run))
+        span.positions.retain(|known| known.nth < nth);
+        span.count = nth;
+        span.end = position;
+        span.end_offset = offset;
+        Ok((nth > 0).then_some(span))
     }
 
     /// The batch at `position`, or what is wrong there.
     pub(super) fn batch(
         &self,
-        window: &mut ScanBuffer,
+        buffer: &mut ScanBuffer,
         position: u64,
     ) -> io::Result<Result<Batch, String>> {
         let length = self.file.length();
         if position >= length {
             return Ok(Err("the file ends".to_owned()));
         }
-        let header = match self.header(window, position)? {
+        let header = match self.header(buffer, position)? {
             Some(header) => header,
             None => {
-                let head = window.get(self.file, position, HEADER_BYTES as u64, length)?;
+                let head = buffer.get(self.file, position, HEADER_BYTES as u64, length)?;
                 return Ok(match BatchHeader::parse(&head) {
                     _ if head.iter().all(|byte| *byte == 0) => Err("zeros".to_owned()),
                     Err(error) => Err(error.to_string()),
@@ -249,20 +250,20 @@ impl RunSearch<'_> {
             }
         };
         let total = header.total_bytes() as u64;
-        Ok(checked(window.get(self.file, position, total, length)?))
+        Ok(checked(buffer.get(self.file, position, total, length)?))
     }
 
     /// The header at `position`, if it parses and its batch fits into the file.
     pub(super) fn header(
         &self,
-        window: &mut ScanBuffer,
+        buffer: &mut ScanBuffer,
         position: u64,
     ) -> io::Result<Option<BatchHeader>> {
         let length = self.file.length();
         if position >= length {
             return Ok(None);
         }
-        let head = window.get(self.file, position, HEADER_BYTES as u64, length)?;
+        let head = buffer.get(self.file, position, HEADER_BYTES as u64, length)?;
         let header = BatchHeader::parse(&head).ok();
         Ok(header.filter(|header| {
             let end = position.checked_add(header.total_bytes() as u64);
@@ -343,25 +344,25 @@ impl RunSearch<'_> {
     }
 }
 
-/// Drops implausible runs: record bytes may look like a batch, and a misdirected write brings in foreign batches. Runs
-/// with a known index take precedence.
-fn consistent(runs: Vec<ValidRun>) -> Vec<ValidRun> {
-    let mut kept: Vec<ValidRun> = Vec::with_capacity(runs.len());
-    for run in runs {
-        let Some(first) = run.index else {
+/// Drops implausible spans: record bytes may look like a batch, and a misdirected write brings in foreign batches.
+/// Spans with a known index take precedence.
+fn consistent(spans: Vec<ValidSpan>) -> Vec<ValidSpan> {
+    let mut kept: Vec<ValidSpan> = Vec::with_capacity(spans.len());
+    for span in spans {
+        let Some(first) = span.index else {
             let ends = kept.last().map(|before| before.end_offset);
-            if ends.is_none_or(|end| run.offset >= end) {
-                kept.push(run);
+            if ends.is_none_or(|end| span.offset >= end) {
+                kept.push(span);
             }
             continue;
         };
-        let before = kept.iter().rev().find_map(ValidRun::end_index);
+        let before = kept.iter().rev().find_map(ValidSpan::end_index);
         if before.is_none_or(|end| first >= end) {
             while kept
-                .pop_if(|other| other.index.is_none() && other.end_offset > run.offset)
+                .pop_if(|other| other.index.is_none() && other.end_offset > span.offset)
                 .is_some()
             {}
-            kept.push(run);
+            kept.push(span);
         }
     }
     kept

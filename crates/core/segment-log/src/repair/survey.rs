@@ -10,7 +10,7 @@ use model::LogIndex;
 
 use super::error::RepairError;
 use super::rebuild::RebuiltFile;
-use super::spans::{FirstDamage, FoundRuns, RunSearch, ValidRun};
+use super::spans::{FirstDamage, FoundSpans, SpanSearch, ValidSpan};
 use super::tolerant_file::TolerantFile;
 use super::{LogRepair, MissingRange};
 use crate::disk::DiskFile;
@@ -36,15 +36,15 @@ pub(super) enum SegmentCondition {
 
 /// The remains of a damaged segment, and the progress of its repair.
 pub(super) struct DamagedSegment {
-    pub(super) runs: Vec<ValidRun>,
+    pub(super) spans: Vec<ValidSpan>,
     pub(super) damage: FirstDamage,
     /// The end that the segment must reach; `None` for the last segment, which must reach the recorded end.
     pub(super) end: Option<EndPosition>,
     /// Where the rebuilt file begins.
     pub(super) base: EndPosition,
     pub(super) build: Option<Box<RebuiltFile>>,
-    /// The first run that is not in the new file yet.
-    pub(super) next_run: usize,
+    /// The first span that is not in the new file yet.
+    pub(super) next_span: usize,
     /// Whether part of the file is unreadable, or holds entries that cannot be identified.
     pub(super) is_unclear: bool,
 }
@@ -60,9 +60,9 @@ impl SurveyedSegment {
 
     pub(super) fn end_index(&self, of: &LogRepair) -> LogIndex {
         match &self.state {
-            SegmentCondition::Intact(facts) => facts.end_index,
+            SegmentCondition::Intact(summary) => summary.end_index,
             SegmentCondition::Damaged(damaged) => {
-                let ends = damaged.runs.iter().filter_map(ValidRun::end_index);
+                let ends = damaged.spans.iter().filter_map(ValidSpan::end_index);
                 let found = ends.max().unwrap_or(damaged.base.index);
                 found.max(damaged.end_index_min(of))
             }
@@ -87,16 +87,19 @@ impl SurveyedSegment {
         let all = damaged.end_index_min(of);
         let mut found = Vec::new();
         let mut from = Some(damaged.at());
-        for run in damaged.runs.iter().skip(damaged.next_run) {
-            if from.is_some_and(|from| run.starts_before(from)) {
+        for span in damaged.spans.iter().skip(damaged.next_span) {
+            if from.is_some_and(|from| span.starts_before(from)) {
                 continue;
             }
-            if let Some(from) = from.filter(|from| run.index.is_none_or(|i| i > from.index)) {
-                found.push(range(from, run.index.unwrap_or(all).max(from.index.next())));
+            if let Some(from) = from.filter(|from| span.index.is_none_or(|i| i > from.index)) {
+                found.push(range(
+                    from,
+                    span.index.unwrap_or(all).max(from.index.next()),
+                ));
             }
-            from = run.end_index().map(|index| EndPosition {
+            from = span.end_index().map(|index| EndPosition {
                 index,
-                offset: run.end_offset,
+                offset: span.end_offset,
             });
         }
         if let Some(from) = from.filter(|from| from.index < all) {
@@ -136,11 +139,11 @@ impl LogRepair {
         self.terms = terms.value.unwrap_or_default();
         self.lost_terms = terms.why_lost;
         // The table is durable before the first batch, so without it either nothing was written or it is lost.
-        let is_gone = self.lost_terms.is_none() && self.terms.starts().is_empty();
-        if is_gone
+        let is_absent = self.lost_terms.is_none() && self.terms.starts().is_empty();
+        if is_absent
             && self
-                .noted
-                .is_some_and(|noted| noted.index > self.first_index())
+                .recorded
+                .is_some_and(|recorded| recorded.index > self.first_index())
         {
             self.lost_terms = Some("the file is missing or names no term".to_owned());
         }
@@ -168,24 +171,24 @@ impl LogRepair {
             self.check_order(*name, end)?;
             let next = names.get(at + 1).map(|next| next.base());
             let is_suspect = suspects.contains(&self.path.join(name.log_file()));
-            let piece = self.inspect(*name, next, is_suspect)?;
-            if !piece.is_intact() && next.is_some_and(|next| next.index > self.durable_index()) {
+            let segment = self.inspect(*name, next, is_suspect)?;
+            if !segment.is_intact() && next.is_some_and(|next| next.index > self.durable_index()) {
                 let as_last = self.inspect(*name, None, is_suspect)?;
-                if let SegmentCondition::Intact(facts) = &as_last.state {
+                if let SegmentCondition::Intact(summary) = &as_last.state {
                     // Torn by a power cut before it was sealed; recovery removes the later segments.
-                    end = Some(facts.end());
+                    end = Some(summary.end());
                     self.segments.push(as_last);
                     break;
                 }
             }
-            end = match &piece.state {
-                SegmentCondition::Intact(facts) => Some(facts.end()),
+            end = match &segment.state {
+                SegmentCondition::Intact(summary) => Some(summary.end()),
                 SegmentCondition::Damaged(damaged) => damaged.end,
             };
-            self.segments.push(piece);
+            self.segments.push(segment);
         }
         let is_open_end = self.segments.last().is_some_and(
-            |piece| matches!(&piece.state, SegmentCondition::Damaged(damaged) if damaged.end.is_none()),
+            |segment| matches!(&segment.state, SegmentCondition::Damaged(damaged) if damaged.end.is_none()),
         );
         let end = self.not_purged(end).unwrap_or(EndPosition::ZERO);
         if !is_open_end && end.index < self.durable_index() {
@@ -240,9 +243,9 @@ impl LogRepair {
         let damaged = self
             .segments
             .iter()
-            .filter(|piece| piece.is_there && !piece.is_intact());
+            .filter(|segment| segment.is_there && !segment.is_intact());
         damaged
-            .map(|piece| self.path.join(piece.name.log_file()))
+            .map(|segment| self.path.join(segment.name.log_file()))
             .collect()
     }
 
@@ -253,16 +256,16 @@ impl LogRepair {
 
     /// Scans a segment that had only appeared intact.
     pub(super) fn rescan(&mut self, at: usize) -> Result<(), RepairError> {
-        let Some(piece) = self.segments.get(at) else {
+        let Some(segment) = self.segments.get(at) else {
             return Ok(());
         };
-        let name = piece.name;
-        let is_sound = piece.is_intact();
+        let name = segment.name;
+        let is_sound = segment.is_intact();
         let next = self.segments.get(at + 1).map(|next| next.name.base());
         if is_sound {
             let found = self.inspect(name, next, true)?;
-            if let Some(piece) = self.segments.get_mut(at) {
-                *piece = found;
+            if let Some(segment) = self.segments.get_mut(at) {
+                *segment = found;
             }
         }
         Ok(())
@@ -275,12 +278,12 @@ impl LogRepair {
             name: SegmentName::at(from),
             is_there: false,
             state: SegmentCondition::Damaged(DamagedSegment {
-                runs: Vec::new(),
+                spans: Vec::new(),
                 damage: FirstDamage { byte: 0, reason },
                 end,
                 base: from,
                 build: None,
-                next_run: 0,
+                next_span: 0,
                 is_unclear: false,
             }),
         }
@@ -298,31 +301,31 @@ impl LogRepair {
         let index_path = self.path.join(name.index_file());
         let stored = stored_index(read_index(disk, &index_path), name);
         let length = file.length();
-        if let Some((facts, _)) = &stored
-            && facts.bytes == length
+        if let Some((summary, _)) = &stored
+            && summary.bytes == length
             && !is_suspect
         {
             return Ok(SurveyedSegment {
                 name,
                 is_there: true,
-                state: SegmentCondition::Intact(*facts),
+                state: SegmentCondition::Intact(*summary),
             });
         }
         // An index stored before the segment was truncated and extended describes only the old part.
-        let stored_end = stored.as_ref().map(|(facts, _)| *facts);
-        let stored_end = stored_end.filter(|facts| facts.bytes >= length);
-        let end = stored_end.map(|facts| facts.end()).or(next);
+        let stored_end = stored.as_ref().map(|(summary, _)| *summary);
+        let stored_end = stored_end.filter(|summary| summary.bytes >= length);
+        let end = stored_end.map(|summary| summary.end()).or(next);
         let file = TolerantFile::new(file);
-        let search = RunSearch {
+        let search = SpanSearch {
             file: &file,
             name,
             terms: &self.terms,
             anchors: stored.as_ref().map_or(&[], |(_, index)| index.entries()),
-            ends: [self.first(), self.noted],
+            ends: [self.first(), self.recorded],
             offset_max: end.map(|end| end.offset),
             interval: self.settings.index_interval_bytes,
         };
-        let found = search.run().map_err(io_error(&path))?;
+        let found = search.find_all().map_err(io_error(&path))?;
         Ok(SurveyedSegment {
             name,
             is_there: true,
@@ -335,17 +338,17 @@ impl LogRepair {
         name: SegmentName,
         file: &TolerantFile,
         end: Option<EndPosition>,
-        found: FoundRuns,
+        found: FoundSpans,
     ) -> SegmentCondition {
-        if let ([run], None) = (&found.runs[..], &found.damage)
+        if let ([span], None) = (&found.spans[..], &found.damage)
             && end.is_some()
         {
             // Valid to the last byte: any entries missing before its successor were in another file.
-            return SegmentCondition::Intact(run_facts(name, run));
+            return SegmentCondition::Intact(span_summary(name, span));
         }
         let base = name.base();
         let mut damaged = DamagedSegment {
-            runs: found.runs,
+            spans: found.spans,
             damage: found.damage.unwrap_or_else(|| FirstDamage {
                 byte: file.length(),
                 reason: "the file ends".to_owned(),
@@ -353,25 +356,25 @@ impl LogRepair {
             end,
             base,
             build: None,
-            next_run: 0,
+            next_span: 0,
             is_unclear: file.had_bad_sector(),
         };
         if let Some(first) = self.first() {
             damaged.clip(first);
         }
-        let run = damaged.runs.first();
-        let sound_end = run.filter(|run| run.index == Some(damaged.base.index));
+        let span = damaged.spans.first();
+        let sound_end = span.filter(|span| span.index == Some(damaged.base.index));
         let sound_end = sound_end
-            .and_then(ValidRun::end_index)
+            .and_then(ValidSpan::end_index)
             .unwrap_or(damaged.base.index);
         // Reads cannot skip a bad sector, so the file must be rebuilt even if no entry is lost.
         let is_torn_tail = end.is_none()
             && !file.had_bad_sector()
             && damaged.base == base
             && sound_end >= self.durable_index().max(base.index);
-        match damaged.runs.first() {
+        match damaged.spans.first() {
             // Recovery truncates the rest.
-            Some(run) if is_torn_tail => SegmentCondition::Intact(run_facts(name, run)),
+            Some(span) if is_torn_tail => SegmentCondition::Intact(span_summary(name, span)),
             None if is_torn_tail => SegmentCondition::Intact(SegmentSummary::empty(name)),
             _ => SegmentCondition::Damaged(damaged),
         }
@@ -379,40 +382,40 @@ impl LogRepair {
 }
 
 impl DamagedSegment {
-    /// Drops purged runs. The new file starts with the run that holds the log's first entry, or with that entry.
+    /// Drops purged spans. The new file starts with the span that holds the log's first entry, or with that entry.
     fn clip(&mut self, first: EndPosition) {
         if self.base.index >= first.index {
             return;
         }
-        let holds = |run: &ValidRun| {
-            let range = run.index.zip(run.end_index());
+        let holds = |span: &ValidSpan| {
+            let range = span.index.zip(span.end_index());
             range.is_some_and(|(from, end)| from <= first.index && first.index <= end)
         };
-        if let Some(at) = self.runs.iter().position(holds) {
-            self.runs.drain(..at);
+        if let Some(at) = self.spans.iter().position(holds) {
+            self.spans.drain(..at);
             if let Some((index, offset)) =
-                self.runs.first().and_then(|r| Some((r.index?, r.offset)))
+                self.spans.first().and_then(|r| Some((r.index?, r.offset)))
             {
                 self.base = EndPosition { index, offset };
             }
             return;
         }
-        let is_behind = |run: &ValidRun| match run.index {
+        let is_after_start = |span: &ValidSpan| match span.index {
             Some(index) => index > first.index,
-            None => run.offset >= first.offset,
+            None => span.offset >= first.offset,
         };
-        let left_out: Vec<ValidRun>;
-        (self.runs, left_out) = self.runs.drain(..).partition(is_behind);
-        self.is_unclear |= left_out.iter().any(|run| run.end_offset > first.offset);
+        let left_out: Vec<ValidSpan>;
+        (self.spans, left_out) = self.spans.drain(..).partition(is_after_start);
+        self.is_unclear |= left_out.iter().any(|span| span.end_offset > first.offset);
         self.base = first;
     }
 }
 
-fn run_facts(name: SegmentName, run: &ValidRun) -> SegmentSummary {
+fn span_summary(name: SegmentName, span: &ValidSpan) -> SegmentSummary {
     SegmentSummary {
-        end_index: name.base_index.plus(run.count),
-        end_offset: run.end_offset,
-        bytes: run.end,
+        end_index: name.base_index.plus(span.count),
+        end_offset: span.end_offset,
+        bytes: span.end,
         ..SegmentSummary::empty(name)
     }
 }
@@ -448,7 +451,7 @@ fn stored_index(
     name: SegmentName,
 ) -> Option<(SegmentSummary, SparseIndex)> {
     let stored = read.ok().flatten();
-    stored.filter(|(facts, _)| facts.name == name)
+    stored.filter(|(summary, _)| summary.name == name)
 }
 
 pub(super) fn io_error(file: &Path) -> impl FnOnce(io::Error) -> RepairError {

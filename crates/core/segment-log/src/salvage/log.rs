@@ -264,7 +264,7 @@ impl LogSalvage {
         let mut after = Term::MAX;
         for piece in self.segments.iter_mut().flat_map(|it| &mut it.pieces).rev() {
             match piece {
-                SegmentPiece::Run { term, .. } => after = *term,
+                SegmentPiece::Valid { term, .. } => after = *term,
                 SegmentPiece::Made(batch) => after = batch.header().term().unwrap_or(after),
                 SegmentPiece::Gap(gap) => gap.term_after = after,
             }
@@ -295,7 +295,7 @@ impl LogSalvage {
                     SegmentPiece::Made(batch) => add_batch(batch.header()),
                     SegmentPiece::Gap(gap) => (gap.fill(&self.members, &self.old_terms))
                         .for_each(|batch| add_batch(batch.header())),
-                    SegmentPiece::Run {
+                    SegmentPiece::Valid {
                         count,
                         end_offset,
                         term,
@@ -328,7 +328,7 @@ impl LogSalvage {
                         visit(SalvagedEntry::Batch(next(), &batch))?;
                     }
                 }
-                SegmentPiece::Run { bytes, .. } => {
+                SegmentPiece::Valid { bytes, .. } => {
                     let mut source = self.source(segment.name).map_err(&io)?;
                     let mut position = bytes.start;
                     while position < bytes.end {

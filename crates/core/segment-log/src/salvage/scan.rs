@@ -8,7 +8,7 @@ use model::batch::{Batch, BatchError, BatchHeader, CRC_COVERS_FROM, HEADER_BYTES
 use model::{LogIndex, Offset, Term};
 
 use super::gap::LogGap;
-use super::source::{SegmentSource, WINDOW_BYTES};
+use super::source::{READ_BYTES_MIN, SegmentSource};
 use crate::flipped_bit::{CRC_32C, locate};
 use crate::segment::SegmentName;
 use crate::segment::scan::checked;
@@ -26,7 +26,7 @@ const CORRECTED_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Debug)]
 pub(super) enum SegmentPiece {
     /// Valid batches of one term, in the old file.
-    Run {
+    Valid {
         bytes: Range<u64>,
         count: u64,
         end_offset: Offset,
@@ -42,7 +42,7 @@ pub(super) struct SalvageScan<'a> {
     source: SegmentSource,
     /// The stored term table; `None` if it is lost.
     terms: Option<&'a TermTable>,
-    /// No run after damage starts above this offset.
+    /// No valid batch after damage starts above this offset.
     offset_max: Option<Offset>,
     pub(super) position: u64,
     pub(super) offset: Offset,
@@ -93,7 +93,7 @@ impl<'a> SalvageScan<'a> {
             let start = self.position;
             self.pass(&header);
             match self.pieces.last_mut() {
-                Some(SegmentPiece::Run {
+                Some(SegmentPiece::Valid {
                     bytes,
                     count,
                     end_offset,
@@ -103,7 +103,7 @@ impl<'a> SalvageScan<'a> {
                     *end_offset = self.offset;
                     *count += 1;
                 }
-                _ => self.pieces.push(SegmentPiece::Run {
+                _ => self.pieces.push(SegmentPiece::Valid {
                     bytes: start..self.position,
                     count: 1,
                     end_offset: self.offset,
@@ -193,7 +193,9 @@ impl<'a> SalvageScan<'a> {
         }
         let mut start = self.position + 1;
         while start < self.source.length {
-            let magics = self.source.get(start + MAGIC_AT as u64, WINDOW_BYTES / 2)?;
+            let magics = self
+                .source
+                .get(start + MAGIC_AT as u64, READ_BYTES_MIN / 2)?;
             for (position, _) in (start..).zip(&magics).filter(|(_, magic)| **magic == 2) {
                 let header = self.header_at(position)?;
                 if let Some(header) = header.filter(|it| self.may_follow_gap(it))
@@ -203,7 +205,7 @@ impl<'a> SalvageScan<'a> {
                     return Ok(Some((position, header)));
                 }
             }
-            start += WINDOW_BYTES / 2;
+            start += READ_BYTES_MIN / 2;
         }
         Ok(None)
     }

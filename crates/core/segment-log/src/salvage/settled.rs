@@ -126,20 +126,20 @@ impl LogSalvage {
             );
         }
         for block in footer.into_iter().flat_map(|it| it.blocks) {
-            let run = bytes.slice(block.bytes.start as usize..block.bytes.end as usize);
-            if crc32fast::hash(&run) != block.crc {
+            let span = bytes.slice(block.bytes.start as usize..block.bytes.end as usize);
+            if crc32fast::hash(&span) != block.crc {
                 reason.get_or_insert(format!(
                     "damaged in the block at byte {}",
                     block.bytes.start
                 ));
-                let valid = Batch::split_all(run.clone()).filter(|it| it.check_crc().is_ok());
-                if valid.map(|it| it.total_bytes()).sum::<usize>() == run.len() {
+                let valid = Batch::split_all(span.clone()).filter(|it| it.check_crc().is_ok());
+                if valid.map(|it| it.total_bytes()).sum::<usize>() == span.len() {
                     // Every batch matches its own checksum, so an offset or term is wrong, and no batch can be trusted.
                     lost.push(block.offsets);
                     continue;
                 }
             }
-            keep_valid(&mut encoder, run, block.offsets, lost);
+            keep_valid(&mut encoder, span, block.offsets, lost);
         }
         if let Some(reason) = reason {
             self.faults
@@ -180,16 +180,16 @@ fn footer_of(file: &[u8]) -> Option<SettledFooter> {
     (footer.blocks.last()?.bytes.end == at.start).then_some(footer)
 }
 
-/// Passes the valid record batches in `run` to `encoder`, and adds the offsets of the damaged ones to `lost`. `run`
+/// Passes the valid record batches in `span` to `encoder`, and adds the offsets of the damaged ones to `lost`. `span`
 /// originally covered `offsets`.
 fn keep_valid(
     encoder: &mut SettledEncoder,
-    run: Bytes,
+    span: Bytes,
     mut offsets: Range<Offset>,
     lost: &mut Vec<Range<Offset>>,
 ) {
     let mut follows_damage = false;
-    for batch in Batch::split_all(run) {
+    for batch in Batch::split_all(span) {
         let header = batch.header();
         if batch.check_crc().is_err()
             || !encoder.accepts(&batch)

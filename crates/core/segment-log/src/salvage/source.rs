@@ -14,7 +14,7 @@ use crate::disk::{Disk, DiskFile};
 use crate::repair::TolerantFile;
 
 /// The minimum size of a read from the file, in bytes.
-pub(super) const WINDOW_BYTES: u64 = 256 << 10;
+pub(super) const READ_BYTES_MIN: u64 = 256 << 10;
 
 /// The append journal's writes to one segment file, in order.
 #[derive(Default)]
@@ -104,7 +104,7 @@ impl SegmentSource {
         let position = position.min(self.length);
         let end = position.saturating_add(length).min(self.length);
         if position < self.buffer_start || end > self.buffer_start + self.buffer.len() as u64 {
-            let ahead = end.max(position + WINDOW_BYTES).min(self.length);
+            let ahead = end.max(position + READ_BYTES_MIN).min(self.length);
             self.buffer = self.read(position, ahead)?.into();
             self.buffer_start = position;
         }

@@ -335,7 +335,7 @@ impl SegmentPiece {
     /// The number of entries in the piece.
     pub(super) fn count(&self) -> u64 {
         match self {
-            Self::Run { count, .. } => *count,
+            Self::Valid { count, .. } => *count,
             Self::Made(_) => 1,
             Self::Gap(gap) => gap.fillers,
         }

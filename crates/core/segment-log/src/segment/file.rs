@@ -207,7 +207,7 @@ impl SegmentFile {
     pub(crate) fn open_sealed(
         &self,
         disk: &dyn Disk,
-        facts: &SegmentSummary,
+        summary: &SegmentSummary,
         terms: &TermTable,
         interval: u64,
     ) -> io::Result<OpenSegment> {
@@ -221,10 +221,12 @@ impl SegmentFile {
             None => disk.open(&self.path)?,
         };
         let index = match read_index(disk, &self.index_path())? {
-            Some((stored, index)) if stored.bytes == facts.bytes && stored.name == facts.name => {
+            Some((stored, index))
+                if stored.bytes == summary.bytes && stored.name == summary.name =>
+            {
                 index
             }
-            _ => rebuild_index(&*file, facts, terms, interval)?,
+            _ => rebuild_index(&*file, summary, terms, interval)?,
         };
         let index = Arc::new(index);
         held.file = Some(file.clone());
@@ -269,18 +271,18 @@ pub(crate) fn write_index(disk: &dyn Disk, path: &Path, bytes: &[u8]) {
 /// Rebuilds the index by scanning the batches. Stops at damage, which the reader then detects.
 fn rebuild_index(
     file: &dyn DiskFile,
-    facts: &SegmentSummary,
+    summary: &SegmentSummary,
     terms: &TermTable,
     interval: u64,
 ) -> io::Result<SparseIndex> {
     let mut index = SparseIndex::default();
-    let mut counted = SegmentSummary::empty(facts.name);
-    let from = ScanCursor::start_of(facts.name);
-    let limit = facts.bytes.min(file.length());
+    let mut counted = SegmentSummary::empty(summary.name);
+    let from = ScanCursor::start_of(summary.name);
+    let limit = summary.bytes.min(file.length());
     walk(file, from, limit, terms, ScanDepth::Batches, |at| {
         index.count(&mut counted, &at.header, at.aborted(), interval);
         ControlFlow::Continue(())
     })?;
-    index.damaged_at = (counted.bytes < facts.bytes).then_some(counted.bytes);
+    index.damaged_at = (counted.bytes < summary.bytes).then_some(counted.bytes);
     Ok(index)
 }

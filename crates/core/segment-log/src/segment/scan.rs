@@ -14,7 +14,7 @@ use crate::disk::DiskFile;
 use crate::term_table::TermTable;
 
 /// The minimum size of a read from the file, in bytes.
-const WINDOW_BYTES: u64 = 256 << 10;
+const READ_BYTES_MIN: u64 = 256 << 10;
 
 /// The position of the next batch, and its expected index and offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,11 +87,11 @@ pub(crate) fn walk(
     mut visit: impl FnMut(ScannedBatch) -> ControlFlow<()>,
 ) -> io::Result<ScanOutcome> {
     let mut at = from;
-    let mut window = ScanBuffer::default();
+    let mut buffer = ScanBuffer::default();
     let done = |at, bad| Ok(ScanOutcome { at, bad });
     while at.position < limit {
-        let room = limit - at.position;
-        let head = window.get(file, at.position, HEADER_BYTES as u64, limit)?;
+        let bytes_left = limit - at.position;
+        let head = buffer.get(file, at.position, HEADER_BYTES as u64, limit)?;
         if head.iter().take(LENGTH_PREFIX_BYTES).all(|byte| *byte == 0) {
             return done(at, None);
         }
@@ -99,7 +99,7 @@ pub(crate) fn walk(
             Ok(header) => header,
             Err(error) => return done(at, Some(error.to_string())),
         };
-        if let Some(bad) = mismatch(&header, &at, room, terms) {
+        if let Some(bad) = mismatch(&header, &at, bytes_left, terms) {
             return done(at, Some(bad));
         }
         let total = header.total_bytes() as u64;
@@ -111,7 +111,7 @@ pub(crate) fn walk(
         };
         let mut batch = None;
         if reads_body || header.is_marker() {
-            match checked(window.get(file, at.position, total, limit)?) {
+            match checked(buffer.get(file, at.position, total, limit)?) {
                 Ok(whole) => batch = Some(whole),
                 Err(bad) => return done(at, Some(bad)),
             }
@@ -137,7 +137,7 @@ pub(crate) fn walk(
 pub(crate) fn mismatch(
     header: &BatchHeader,
     at: &ScanCursor,
-    room: u64,
+    bytes_left: u64,
     terms: &TermTable,
 ) -> Option<String> {
     if header.base_offset() != at.offset {
@@ -156,7 +156,7 @@ pub(crate) fn mismatch(
         ));
     }
     let total = header.total_bytes() as u64;
-    (total > room).then(|| format!("the batch has {total} bytes, there are {room}"))
+    (total > bytes_left).then(|| format!("the batch has {total} bytes, there are {bytes_left}"))
 }
 
 /// Parses a batch and verifies its checksum.
@@ -185,7 +185,7 @@ impl ScanBuffer {
         let end = position.saturating_add(length).min(limit);
         let have = self.start..self.start + self.bytes.len() as u64;
         if position < have.start || end > have.end {
-            let read = (limit - position).min(WINDOW_BYTES.max(length));
+            let read = (limit - position).min(READ_BYTES_MIN.max(length));
             let mut buffer = vec![0; read as usize];
             file.read_at(FilePosition::new(position), &mut buffer)?;
             self.start = position;

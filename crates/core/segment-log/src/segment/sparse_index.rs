@@ -53,25 +53,25 @@ pub(crate) struct SparseIndex {
 }
 
 impl SparseIndex {
-    /// Adds the segment's next batch, and the range that it aborts if any, to this index and to `facts`.
+    /// Adds the segment's next batch, and the range that it aborts if any, to this index and to `summary`.
     pub(crate) fn count(
         &mut self,
-        facts: &mut SegmentSummary,
+        summary: &mut SegmentSummary,
         header: &BatchHeader,
         aborted: Option<AbortedRange>,
         interval: u64,
     ) {
         let entry = IndexEntry {
-            index: facts.end_index,
+            index: summary.end_index,
             offset: header.base_offset(),
-            position: facts.bytes,
-            max_timestamp_before: facts.max_timestamp,
+            position: summary.bytes,
+            max_timestamp_before: summary.max_timestamp,
         };
         self.add_if_due(entry, interval);
-        facts.count(header);
+        summary.count(header);
         if let Some(range) = aborted {
             let first = range.first_offset;
-            facts.aborted_from = Some(facts.aborted_from.map_or(first, |from| from.min(first)));
+            summary.aborted_from = Some(summary.aborted_from.map_or(first, |from| from.min(first)));
             self.aborted.push(range);
         }
     }
@@ -107,25 +107,25 @@ impl SparseIndex {
         )
     }
 
-    fn before(&self, behind: usize) -> Option<IndexEntry> {
-        self.entries.get(behind.checked_sub(1)?).copied()
+    fn before(&self, after: usize) -> Option<IndexEntry> {
+        self.entries.get(after.checked_sub(1)?).copied()
     }
 
-    pub(crate) fn encode(&self, facts: &SegmentSummary) -> Vec<u8> {
+    pub(crate) fn encode(&self, summary: &SegmentSummary) -> Vec<u8> {
         let mut payload = Vec::with_capacity(64 + self.entries.len() * 33);
         let numbers = [
-            facts.name.base_offset.get(),
-            facts.name.base_index.get(),
-            facts.end_offset.get(),
-            facts.end_index.get(),
-            facts.bytes,
+            summary.name.base_offset.get(),
+            summary.name.base_index.get(),
+            summary.end_offset.get(),
+            summary.end_index.get(),
+            summary.bytes,
         ];
         numbers.iter().for_each(|n| put(&mut payload, *n));
-        put_time(&mut payload, facts.max_timestamp);
-        put_time(&mut payload, facts.first_append);
-        put_time(&mut payload, facts.last_append);
+        put_time(&mut payload, summary.max_timestamp);
+        put_time(&mut payload, summary.first_append);
+        put_time(&mut payload, summary.last_append);
         let mut magic = MAGIC;
-        if facts.aborted_from.is_some() {
+        if summary.aborted_from.is_some() {
             magic = MAGIC_WITH_ABORTED;
             self.aborted.encode(&mut payload);
         }
@@ -146,12 +146,12 @@ impl SparseIndex {
             MAGIC
         };
         let mut fields = PayloadReader::new(small_file::decode(magic, bytes)?);
-        let mut facts = take_facts(&mut fields).ok_or(SmallFileError::Malformed)?;
+        let mut summary = take_summary(&mut fields).ok_or(SmallFileError::Malformed)?;
         let aborted = match has_aborted {
             true => AbortedIndex::decode(&mut fields).ok_or(SmallFileError::Malformed)?,
             false => AbortedIndex::default(),
         };
-        facts.aborted_from = aborted.first_offset();
+        summary.aborted_from = aborted.first_offset();
         let mut entries = Vec::new();
         while !fields.rest.is_empty() {
             entries.push(take_entry(&mut fields).ok_or(SmallFileError::Malformed)?);
@@ -165,7 +165,7 @@ impl SparseIndex {
                 aborted,
                 damaged_at: None,
             };
-            Ok((facts, index))
+            Ok((summary, index))
         } else {
             Err(SmallFileError::Malformed)
         }
@@ -190,7 +190,7 @@ fn take_time(fields: &mut PayloadReader<'_>) -> Option<Option<Timestamp>> {
     Some((known == 1).then(|| Timestamp::from_millis(millis)))
 }
 
-fn take_facts(fields: &mut PayloadReader<'_>) -> Option<SegmentSummary> {
+fn take_summary(fields: &mut PayloadReader<'_>) -> Option<SegmentSummary> {
     Some(SegmentSummary {
         name: SegmentName {
             base_offset: Offset::new(fields.u64()?),
@@ -234,7 +234,7 @@ mod tests {
             base_offset: Offset::new(1),
             base_index: LogIndex::new(2),
         };
-        let facts = SegmentSummary {
+        let summary = SegmentSummary {
             max_timestamp: Some(Timestamp::from_millis(-5)),
             ..SegmentSummary::empty(name)
         };
@@ -243,10 +243,10 @@ mod tests {
         index.add_if_due(entry(3, 9, Some(4)), 10);
         index.add_if_due(entry(4, 19, Some(7)), 10);
         assert_eq!(index.entries.len(), 2);
-        let bytes = index.encode(&facts);
+        let bytes = index.encode(&summary);
         assert_eq!(&bytes[..4], b"SLi1");
         assert_eq!(bytes.len(), 12 + 40 + 27 + 2 * 33);
-        assert_eq!(SparseIndex::decode(&bytes), Ok((facts, index)));
+        assert_eq!(SparseIndex::decode(&bytes), Ok((summary, index)));
         for cut in 0..bytes.len() {
             assert!(SparseIndex::decode(&bytes[..cut]).is_err());
         }
@@ -254,7 +254,7 @@ mod tests {
 
     #[test]
     fn golden_bytes() {
-        let facts = SegmentSummary {
+        let summary = SegmentSummary {
             name: SegmentName {
                 base_offset: Offset::new(1),
                 base_index: LogIndex::new(2),
@@ -270,7 +270,7 @@ mod tests {
         let mut index = SparseIndex::default();
         index.add_if_due(entry(2, 0, None), 10);
         index.add_if_due(entry(3, 0x0910, Some(4)), 10);
-        let bytes = index.encode(&facts);
+        let bytes = index.encode(&summary);
         assert_eq!(&bytes[..8], b"SLi1\0\0\0\x85");
         #[rustfmt::skip]
         let payload = [
@@ -291,18 +291,18 @@ mod tests {
             first_offset: Offset::new(8),
             marker_offset: Offset::new(9),
         });
-        let facts = SegmentSummary {
+        let summary = SegmentSummary {
             aborted_from: Some(Offset::new(8)),
-            ..facts
+            ..summary
         };
-        let bytes = index.encode(&facts);
+        let bytes = index.encode(&summary);
         let ranges = [1, 7, 8, 9].map(u64::to_be_bytes).concat();
         assert_eq!(&bytes[..4], b"SLi2");
         assert_eq!(
             bytes[12..],
             [&payload[..67], &ranges, &payload[67..]].concat()
         );
-        assert_eq!(SparseIndex::decode(&bytes), Ok((facts, index)));
+        assert_eq!(SparseIndex::decode(&bytes), Ok((summary, index)));
     }
 
     #[test]

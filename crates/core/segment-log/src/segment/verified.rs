@@ -19,8 +19,8 @@ impl VerifiedRanges {
     }
 
     fn covers(&self, range: &Range<u64>) -> bool {
-        let behind = self.0.partition_point(|known| known.start <= range.start);
-        behind
+        let after = self.0.partition_point(|known| known.start <= range.start);
+        after
             .checked_sub(1)
             .and_then(|at| self.0.get(at))
             .is_some_and(|known| range.end <= known.end)

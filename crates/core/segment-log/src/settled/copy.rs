@@ -36,7 +36,7 @@ pub struct WantedPart {
 /// Record batches from one file of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettledPart {
-    /// Runs of whole batches.
+    /// Spans of whole batches.
     pub batches: Vec<Bytes>,
     /// Where the next part begins.
     pub next_offset: Offset,

@@ -228,13 +228,13 @@ impl SettledRead {
 
     fn add_block(&mut self, block: &Bytes) -> bool {
         let fetched = &mut self.fetched;
-        let mut run = 0..0;
+        let mut span = 0..0;
         let mut goes_on = true;
         for batch in Batch::split_all(block.clone()) {
             let header = batch.header();
             let bytes = batch.total_bytes();
             if header.end_offset() <= fetched.next_offset {
-                run = run.end + bytes..run.end + bytes;
+                span = span.end + bytes..span.end + bytes;
                 continue;
             }
             let is_too_much = fetched.bytes > 0 && fetched.bytes + bytes > self.max_bytes;
@@ -250,17 +250,17 @@ impl SettledRead {
             if !header.is_marker() || header.end_offset() == self.end {
                 fetched.has_transactions |= header.is_transactional();
                 fetched.bytes += bytes;
-                run.end += bytes;
+                span.end += bytes;
             }
         }
-        if !run.is_empty() {
-            let run = block.slice(run);
-            // Copy a small run: a slice would keep the whole block in memory, which no budget accounts for.
-            let is_small = run.len() < block.len() / 2;
+        if !span.is_empty() {
+            let span = block.slice(span);
+            // Copy a small span: a slice would keep the whole block in memory, which no budget accounts for.
+            let is_small = span.len() < block.len() / 2;
             fetched.batches.push(if is_small {
-                Bytes::copy_from_slice(&run)
+                Bytes::copy_from_slice(&span)
             } else {
-                run
+                span
             });
             fetched.files.push(None);
         }

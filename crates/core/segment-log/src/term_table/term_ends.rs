@@ -9,9 +9,14 @@ use super::{TermEnd, TermStart, TermTable};
 const SEED: u64 = 7;
 const HISTORIES: usize = 500;
 
-/// The term and record count of each entry. Each term starts with its leader's own entry, which has no records.
+struct ModelEntry {
+    term: Term,
+    records: u64,
+}
+
+/// The entries of a log. Each term starts with its leader's own entry, which has no records.
 struct History {
-    entries: Vec<(Term, u64)>,
+    entries: Vec<ModelEntry>,
 }
 
 impl History {
@@ -22,27 +27,26 @@ impl History {
             // Some terms elect no leader.
             term += chance.random_range(1..3);
             let term = Term::new(term).unwrap();
-            entries.push((term, 0));
+            entries.push(ModelEntry { term, records: 0 });
             let batches = chance.random_range(0..4);
-            entries.extend((0..batches).map(|_| (term, chance.random_range(1..5))));
+            entries.extend((0..batches).map(|_| ModelEntry {
+                term,
+                records: chance.random_range(1..5),
+            }));
         }
         Self { entries }
     }
 
     /// The end offset of the first `entries` entries.
     fn offset(&self, entries: usize) -> Offset {
-        let records = self
-            .entries
-            .iter()
-            .take(entries)
-            .map(|(_, records)| records);
+        let records = self.entries.iter().take(entries).map(|entry| entry.records);
         Offset::new(records.sum())
     }
 
     /// The term table of a replica that installed a snapshot and holds the entries from `first` on.
     fn table_from(&self, first: usize) -> TermTable {
         let mut table = TermTable::default();
-        for (at, (term, _)) in self.entries.iter().enumerate().skip(first) {
+        for (at, ModelEntry { term, .. }) in self.entries.iter().enumerate().skip(first) {
             if table.last().is_none_or(|last| last.term < *term) {
                 table.push(TermStart {
                     term: *term,
@@ -56,19 +60,19 @@ impl History {
 
     /// The model's end of a term, or of the last term before it.
     fn end_of(&self, wanted: Term) -> TermEnd {
-        let behind = self.entries.partition_point(|(term, _)| *term <= wanted);
+        let after = self.entries.partition_point(|entry| entry.term <= wanted);
         TermEnd {
-            term: behind
+            term: after
                 .checked_sub(1)
-                .map_or(wanted, |last| self.entries[last].0),
-            end: self.offset(behind),
+                .map_or(wanted, |last| self.entries[last].term),
+            end: self.offset(after),
         }
     }
 
     /// Every position a consumer can hold: an offset with the epoch of the record before it or at it.
     fn positions(&self) -> Vec<(Offset, Term)> {
         let mut positions = Vec::new();
-        for (at, (term, records)) in self.entries.iter().enumerate() {
+        for (at, ModelEntry { term, records }) in self.entries.iter().enumerate() {
             let base = self.offset(at).get();
             for read in 1..=*records {
                 positions.push((Offset::new(base + read), *term));
@@ -86,7 +90,7 @@ fn a_complete_table_matches_the_model_for_every_term() {
         let history = History::random(&mut chance);
         let table = history.table_from(0);
         let log_end = history.offset(history.entries.len());
-        let newest = history.entries.last().unwrap().0;
+        let newest = history.entries.last().unwrap().term;
         for term in 1..=newest.get() {
             let term = Term::new(term).unwrap();
             assert_eq!(table.end_of(term, log_end), Some(history.end_of(term)));
@@ -104,8 +108,8 @@ fn a_term_never_ends_before_a_consumed_offset_whatever_was_purged() {
         let entries = history.entries.len();
         let log_end = history.offset(entries);
         // The newest leader's own entry is always present: it serves no requests before that.
-        let newest = history.entries.last().unwrap().0;
-        let own = history.entries.partition_point(|(term, _)| *term < newest);
+        let newest = history.entries.last().unwrap().term;
+        let own = history.entries.partition_point(|entry| entry.term < newest);
         let by_snapshot = history.table_from(chance.random_range(0..=own));
         let mut trimmed = history.table_from(0);
         trimmed.trim(LogIndex::new(chance.random_range(0..=own as u64)));

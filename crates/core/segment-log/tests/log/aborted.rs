@@ -59,8 +59,8 @@ fn check_read(log: &Log, model: &[Entry], from: Offset, bytes: usize) {
     read.aborted = log.aborted_ranges(offsets.clone()).unwrap();
     assert!(cached.is_none_or(|cached| cached == read.aborted));
     read.retain_records();
-    let mut run = read.batches.concat().into();
-    let found = std::iter::from_fn(|| Batch::split_off(&mut run).ok());
+    let mut span = read.batches.concat().into();
+    let found = std::iter::from_fn(|| Batch::split_off(&mut span).ok());
     let is_kept = |offset: &u64| {
         let rest = &model[*offset as usize..];
         let outcome = rest

@@ -101,8 +101,8 @@ fn one_sync_makes_the_appends_of_many_logs_durable_and_a_clean_end_needs_no_jour
         let disk = SimulatedDisk::new(1);
         let directory = directory(disk.mount());
         let mut logs = opened(&directory, 10, &LogSettings::default());
-        for round in 0..2 {
-            append_to_all(&mut logs, &directory, round);
+        for pass in 0..2 {
+            append_to_all(&mut logs, &directory, pass);
         }
         for log in &logs {
             assert_eq!(log.acknowledged.load(Ordering::SeqCst), 2);
@@ -187,8 +187,8 @@ fn where_the_journal_fails_or_finds_no_space_logs_sync_their_own_files() {
         let disk = SimulatedDisk::new(1);
         let directory = directory(disk.mount());
         let mut logs = opened(&directory, 3, &LogSettings::default());
-        for round in 0..4 {
-            match (round, is_full) {
+        for pass in 0..4 {
+            match (pass, is_full) {
                 (2, false) => disk.fail_next_sync(&journal(&disk)[0]),
                 (2, true) => {
                     let used = crate::harness::used_bytes(&disk);
@@ -196,9 +196,9 @@ fn where_the_journal_fails_or_finds_no_space_logs_sync_their_own_files() {
                 }
                 _ => {}
             }
-            append_to_all(&mut logs, &directory, round);
+            append_to_all(&mut logs, &directory, pass);
             for log in &logs {
-                assert_eq!(log.acknowledged.load(Ordering::SeqCst), round + 1);
+                assert_eq!(log.acknowledged.load(Ordering::SeqCst), pass + 1);
             }
         }
         // Truncated entries must not reappear, although the journal file accepts no more frames.
@@ -239,8 +239,8 @@ fn a_segment_that_cannot_be_written_back_costs_its_own_log_alone() {
     let disk = SimulatedDisk::new(1);
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
-    for round in 0..3 {
-        append_to_all(&mut logs, &first, round);
+    for pass in 0..3 {
+        append_to_all(&mut logs, &first, pass);
     }
     disk.crash();
     (0..10).for_each(|_| disk.fail_next_sync("topic/0/00000000000000000000.0.log"));
@@ -262,8 +262,8 @@ fn what_a_version_without_the_journal_has_changed_since_is_not_undone() {
     let disk = SimulatedDisk::new(1);
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
-    for round in 0..3 {
-        append_to_all(&mut logs, &first, round);
+    for pass in 0..3 {
+        append_to_all(&mut logs, &first, pass);
     }
     disk.kill();
     // The earlier version does not see the journal, and leaves it.
@@ -291,7 +291,7 @@ fn one_failed_sync_at_the_start_loses_nothing_that_the_journal_holds() {
         let disk = SimulatedDisk::new(seed);
         let first = directory(disk.mount());
         let mut logs = opened(&first, 3, &LogSettings::default());
-        (0..3).for_each(|round| append_to_all(&mut logs, &first, round));
+        (0..3).for_each(|pass| append_to_all(&mut logs, &first, pass));
         disk.crash();
         disk.fail_next_sync(".log");
         let _second = directory(disk.mount());
@@ -305,7 +305,7 @@ fn a_journaled_log_can_be_repaired_though_ends_cannot_be_noted() {
     let disk = SimulatedDisk::new(1);
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
-    (0..3).for_each(|round| append_to_all(&mut logs, &first, round));
+    (0..3).for_each(|pass| append_to_all(&mut logs, &first, pass));
     disk.fail_next_sync("noted-ends");
     first.release_log(&logs[0].path);
     let repair = first.open_for_repair(&logs[0].path, LogSettings::default(), &[]);
@@ -351,7 +351,7 @@ fn with_a_full_file(disk: &SimulatedDisk) -> (Arc<LogDirectory>, Vec<Subject>) {
     };
     let directory = directory_writing(disk.mount(), settings, 3).unwrap();
     let mut logs = opened(&directory, 3, &LogSettings::default());
-    (0..2).for_each(|round| append_to_all(&mut logs, &directory, round));
+    (0..2).for_each(|pass| append_to_all(&mut logs, &directory, pass));
     (directory, logs)
 }
 

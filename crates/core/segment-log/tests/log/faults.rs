@@ -334,12 +334,12 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
                 }
             });
         }
-        for round in 1..60_u64 {
+        for pass in 1..60_u64 {
             let end = log.ends().end_index.get();
             log.truncate_after(Some(LogIndex::new(end - 8))).unwrap();
             fill(&log, end + 3);
             log.sync().unwrap();
-            log.purge(id(1, round * 2), Offset::new(round * 2 + 1))
+            log.purge(id(1, pass * 2), Offset::new(pass * 2 + 1))
                 .unwrap();
         }
         is_done.store(1, Ordering::SeqCst);

@@ -74,7 +74,7 @@ struct OpenLog {
     log: Log,
 }
 
-struct Run {
+struct Scenario {
     disk: SimulatedDisk,
     settings: LogSettings,
     journal: AppendJournalSettings,
@@ -98,7 +98,7 @@ fn a_page_cache_log_holds_what_the_model_holds_through_crashes() {
 fn run_all(durability: Durability) {
     for seed in seeds(300) {
         println!("STRAND_TEST_SEED={seed}");
-        let mut run = Run {
+        let mut scenario = Scenario {
             disk: SimulatedDisk::new(seed),
             settings: LogSettings {
                 durability,
@@ -118,14 +118,14 @@ fn run_all(durability: Durability) {
             acknowledged: Arc::default(),
             term: 1,
         };
-        run.reopen(&[Model::default()]);
+        scenario.reopen(&[Model::default()]);
         for _ in 0..120 {
-            run.step();
+            scenario.step();
         }
     }
 }
 
-impl Run {
+impl Scenario {
     fn log(&self) -> Log {
         self.open.as_ref().unwrap().log.clone()
     }
@@ -369,7 +369,7 @@ fn check_fetch(log: &Log, model: &Model, max_bytes: usize) {
         fetched
             .batches
             .iter()
-            .for_each(|run| found.extend_from_slice(run));
+            .for_each(|span| found.extend_from_slice(span));
         from = fetched.next_offset;
     }
     assert_eq!(found, expected);

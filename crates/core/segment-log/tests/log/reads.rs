@@ -47,7 +47,7 @@ fn records_before_a_damaged_batch_are_served_and_the_next_read_names_the_damage(
     assert_eq!(fetched.next_offset, Offset::new(2));
     assert_eq!(fetched.bytes as u64, 2 * bytes);
     assert_eq!(
-        fetched.batches.iter().map(|run| run.len()).sum::<usize>(),
+        fetched.batches.iter().map(|span| span.len()).sum::<usize>(),
         fetched.bytes
     );
     match log.read_from(fetched.next_offset, end, 10_000) {
@@ -203,9 +203,9 @@ fn what_a_quorum_has_before_it_is_written_here_is_read_from_memory() {
             if fetched.bytes == 0 {
                 return found;
             }
-            for mut run in fetched.batches {
-                while !run.is_empty() {
-                    let batch = Batch::split_off(&mut run).unwrap();
+            for mut span in fetched.batches {
+                while !span.is_empty() {
+                    let batch = Batch::split_off(&mut span).unwrap();
                     batch.check_crc().unwrap();
                     found.push(batch.header().base_offset().get());
                 }

@@ -45,8 +45,8 @@ fn a_second_cluster_id_is_refused_and_reported() {
     );
 
     let mut promised = machine(1, 0, 1, 3, MembershipStatus::Promised(other));
-    let round = PromiseRound {
-        sitting: 1,
+    let ballot = PromiseBallot {
+        start_counter: 1,
         number: 1,
     };
     let asked = BootstrapEvent::PromiseRequested {
@@ -55,11 +55,14 @@ fn a_second_cluster_id_is_refused_and_reported() {
             cluster: id(0, 0),
             initial_brokers: 3,
         },
-        round,
+        ballot,
     };
     assert_eq!(
         promised.step(asked),
-        [BootstrapAction::Answer { to: FOUNDER, round }]
+        [BootstrapAction::Answer {
+            to: FOUNDER,
+            ballot
+        }]
     );
     assert_eq!(promised.standing(), MembershipStatus::Promised(other));
 }
@@ -73,8 +76,8 @@ fn another_number_of_initial_brokers_is_not_promised_to() {
             cluster: id(0, 0),
             initial_brokers: 3,
         },
-        round: PromiseRound {
-            sitting: 1,
+        ballot: PromiseBallot {
+            start_counter: 1,
             number: 1,
         },
     };

@@ -25,43 +25,45 @@ impl Recovery<'_> {
         scanned: ScannedSegment,
     ) -> Result<Option<ResumedSegment>, OpenLogError> {
         let ScannedSegment {
-            mut facts,
+            mut summary,
             index,
             file,
             bad,
             first_time,
-            noted_position,
+            recorded_position,
         } = scanned;
-        let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);
+        let recorded = self
+            .recorded
+            .map_or(LogIndex::ZERO, |recorded| recorded.index);
         // Ending below the recorded end is damage even among purged entries, because later entries may be needed.
-        if facts.end_index < noted {
+        if summary.end_index < recorded {
             let reason = bad.unwrap_or_else(|| "zeros where a batch should be".to_owned());
-            let file = facts.name.log_file();
-            return Err(self.damaged_at(&file, facts.bytes, reason, facts.end_index));
+            let file = summary.name.log_file();
+            return Err(self.damaged_at(&file, summary.bytes, reason, summary.end_index));
         }
-        let path = self.path.join(facts.name.log_file());
+        let path = self.path.join(summary.name.log_file());
         let after_zeros =
-            || has_data_from(&*file, facts.bytes).then(|| "data after zeros".to_owned());
+            || has_data_from(&*file, summary.bytes).then(|| "data after zeros".to_owned());
         if let Some(reason) = bad.or_else(after_zeros) {
-            tracing::warn!(file = %path.display(), byte = facts.bytes, offset = %facts.end_offset, reason, "cut a torn tail");
+            tracing::warn!(file = %path.display(), byte = summary.bytes, offset = %summary.end_offset, reason, "cut a torn tail");
         }
-        if facts.bytes == 0 {
-            self.remove(&[facts.name])?;
-            self.end = self.end.or(Some(facts.end()));
+        if summary.bytes == 0 {
+            self.remove(&[summary.name])?;
+            self.end = self.end.or(Some(summary.end()));
             return Ok(None);
         }
-        self.truncate_and_sync(&*file, facts.bytes, noted_position)
+        self.truncate_and_sync(&*file, summary.bytes, recorded_position)
             .map_err(|error| self.io(error))?;
-        self.end = Some(facts.end());
+        self.end = Some(summary.end());
         let now = self.shared.clock.now();
         // A restart must not reset the segment's age, or an idle segment would never be sealed.
-        facts.first_append = first_time.map(|first| first.min(now));
-        facts.last_append = Some(now);
-        let segment = Arc::new(SegmentFile::new(self.path, facts.name, facts.bytes));
+        summary.first_append = first_time.map(|first| first.min(now));
+        summary.last_append = Some(now);
+        let segment = Arc::new(SegmentFile::new(self.path, summary.name, summary.bytes));
         segment.attach(file.clone());
-        segment.verified.lock().add(0..facts.bytes);
+        segment.verified.lock().add(0..summary.bytes);
         let active = ActiveSegment {
-            facts,
+            summary,
             index,
             file: segment,
         };
@@ -75,13 +77,13 @@ impl Recovery<'_> {
         &self,
         file: &dyn DiskFile,
         end: u64,
-        noted: Option<u64>,
+        recorded: Option<u64>,
     ) -> io::Result<()> {
         if file.length() > end {
             file.set_length(end)?;
         }
         let rewrites = self.settings.durability == Durability::Fsync;
-        let kept = noted.unwrap_or(end)..end;
+        let kept = recorded.unwrap_or(end)..end;
         let mut position = kept.start;
         while rewrites && position < kept.end {
             let length = (kept.end - position).min(STEP_BYTES);

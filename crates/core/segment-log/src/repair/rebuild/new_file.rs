@@ -9,7 +9,7 @@ use super::{COPY_BYTES, CopyOutcome, RebuildContext, RebuiltFile, SUFFIX};
 use crate::disk::durable::remove_if_there;
 use crate::repair::ends::remove_durably;
 use crate::repair::error::{FillError, RepairError};
-use crate::repair::spans::ValidRun;
+use crate::repair::spans::ValidSpan;
 use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
 use crate::repair::tolerant_file::TolerantFile;
 use crate::segment::file::write_index;
@@ -17,9 +17,9 @@ use crate::segment::scan::ScanBuffer;
 use crate::segment::{SegmentName, SegmentSummary, SparseIndex};
 
 impl RebuildContext<'_> {
-    /// Creates the new file if needed, and copies the old file's leading run.
-    pub(super) fn open(&self, piece: &mut SurveyedSegment) -> Result<(), FillError> {
-        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+    /// Creates the new file if needed, and copies the old file's leading span.
+    pub(super) fn open(&self, segment: &mut SurveyedSegment) -> Result<(), FillError> {
+        let SegmentCondition::Damaged(damaged) = &mut segment.state else {
             return Ok(());
         };
         if damaged.build.is_some() {
@@ -30,34 +30,34 @@ impl RebuildContext<'_> {
         let disk = &*self.shared.disk;
         let created = remove_if_there(disk, &path).and_then(|()| disk.create(&path));
         let out = created.map_err(io_error(&path))?;
-        damaged.next_run = 0;
+        damaged.next_span = 0;
         damaged.build = Some(Box::new(RebuiltFile {
             path,
             out,
-            facts: SegmentSummary::empty(name),
+            summary: SegmentSummary::empty(name),
             index: SparseIndex::default(),
         }));
-        self.advance(piece)
+        self.advance(segment)
     }
 
-    /// Copies a run up to its first invalid batch.
+    /// Copies a span up to its first invalid batch.
     pub(super) fn copy(
         &self,
         name: SegmentName,
-        run: &ValidRun,
+        span: &ValidSpan,
         build: &mut RebuiltFile,
     ) -> Result<(), RepairError> {
         let path = self.path.join(name.log_file());
         let file = TolerantFile::new(self.shared.disk.open(&path).map_err(io_error(&path))?);
         let search = self.search(&file, name);
-        let mut window = ScanBuffer::default();
-        let mut position = run.start;
+        let mut buffer = ScanBuffer::default();
+        let mut position = span.start;
         let mut bytes = Vec::new();
         let mut batches = Vec::new();
-        let mut offset = run.offset;
-        while position < run.end {
+        let mut offset = span.offset;
+        while position < span.end {
             let batch = search
-                .batch(&mut window, position)
+                .batch(&mut buffer, position)
                 .map_err(io_error(&path))?;
             let Some(batch) = batch.ok().filter(|b| b.header().base_offset() == offset) else {
                 tracing::error!(file = %path.display(), byte = position, "repair found further damage");
@@ -92,7 +92,7 @@ impl RebuildContext<'_> {
             .map_err(|full| io::Error::new(io::ErrorKind::StorageFull, full.to_string()))
             .and_then(|_space| {
                 let parts: Vec<_> = parts.iter().copied().map(IoSlice::new).collect();
-                let at = FilePosition::new(build.facts.bytes);
+                let at = FilePosition::new(build.summary.bytes);
                 build.out.write_at(at, &parts)
             });
         written.map_err(io_error(&build.path))?;
@@ -100,14 +100,14 @@ impl RebuildContext<'_> {
             let aborted = AbortedRange::ended_by(batch);
             build
                 .index
-                .count(&mut build.facts, batch.header(), aborted, self.interval);
+                .count(&mut build.summary, batch.header(), aborted, self.interval);
         }
         Ok(())
     }
 
     /// Installs the replacement of a missing file that has reached the segment size, and starts another for the rest.
-    pub(super) fn roll(&self, piece: &mut SurveyedSegment) -> Result<CopyOutcome, FillError> {
-        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+    pub(super) fn roll(&self, segment: &mut SurveyedSegment) -> Result<CopyOutcome, FillError> {
+        let SegmentCondition::Damaged(damaged) = &mut segment.state else {
             return Ok(CopyOutcome::Met);
         };
         let Some(build) = damaged.build.take() else {
@@ -115,67 +115,67 @@ impl RebuildContext<'_> {
         };
         self.install(&build, true)?;
         let full = SurveyedSegment {
-            name: build.facts.name,
+            name: build.summary.name,
             is_there: true,
-            state: SegmentCondition::Intact(build.facts),
+            state: SegmentCondition::Intact(build.summary),
         };
         damaged.base = build.at();
-        piece.name = SegmentName::at(damaged.base);
-        self.open(piece)?;
+        segment.name = SegmentName::at(damaged.base);
+        self.open(segment)?;
         Ok(CopyOutcome::Rolled(Box::new(full)))
     }
 
     /// Replaces the old file with the new one.
-    pub(super) fn finish(&self, piece: &mut SurveyedSegment) -> Result<(), RepairError> {
-        let old = piece.is_there.then_some(piece.name);
-        let SegmentCondition::Damaged(damaged) = &mut piece.state else {
+    pub(super) fn finish(&self, segment: &mut SurveyedSegment) -> Result<(), RepairError> {
+        let old = segment.is_there.then_some(segment.name);
+        let SegmentCondition::Damaged(damaged) = &mut segment.state else {
             return Ok(());
         };
         let is_sealed = damaged.end.is_some();
         let Some(build) = &damaged.build else {
             return Ok(());
         };
-        let facts = build.facts;
+        let summary = build.summary;
         let disk = &*self.shared.disk;
-        let name = facts.name;
-        if facts.bytes > 0 {
+        let name = summary.name;
+        if summary.bytes > 0 {
             self.install(build, is_sealed)?;
-            tracing::info!(file = %self.path.join(name.log_file()).display(), entries = facts.end_index.since(name.base_index), "segment repaired");
+            tracing::info!(file = %self.path.join(name.log_file()).display(), entries = summary.end_index.since(name.base_index), "segment repaired");
         } else {
             remove_if_there(disk, &build.path).map_err(io_error(&build.path))?;
         }
-        if let Some(old) = old.filter(|old| *old != name || facts.bytes == 0) {
+        if let Some(old) = old.filter(|old| *old != name || summary.bytes == 0) {
             remove_durably(disk, self.path, old)?;
         }
-        piece.name = name;
-        piece.is_there = facts.bytes > 0;
-        piece.state = SegmentCondition::Intact(facts);
+        segment.name = name;
+        segment.is_there = summary.bytes > 0;
+        segment.state = SegmentCondition::Intact(summary);
         Ok(())
     }
 
     fn install(&self, build: &RebuiltFile, is_sealed: bool) -> Result<(), RepairError> {
         let disk = &*self.shared.disk;
-        let name = build.facts.name;
+        let name = build.summary.name;
         let path = self.path.join(name.log_file());
         build.out.sync().map_err(io_error(&build.path))?;
         // The stored index may describe other bytes. Without one, the segment is scanned.
         let index = self.path.join(name.index_file());
         remove_if_there(disk, &index).map_err(io_error(&index))?;
-        let placed = disk.rename(&build.path, &path);
-        let placed = placed.and_then(|()| disk.sync_directory(self.path));
-        placed.map_err(io_error(&path))?;
+        let renamed = disk.rename(&build.path, &path);
+        let renamed = renamed.and_then(|()| disk.sync_directory(self.path));
+        renamed.map_err(io_error(&path))?;
         if is_sealed {
-            write_index(disk, &index, &build.index.encode(&build.facts));
+            write_index(disk, &index, &build.index.encode(&build.summary));
         }
         Ok(())
     }
 
     /// Discards the new file, whose content is no longer reliable.
-    pub(super) fn give_up(&self, piece: &mut SurveyedSegment) {
-        if let SegmentCondition::Damaged(damaged) = &mut piece.state
+    pub(super) fn give_up(&self, segment: &mut SurveyedSegment) {
+        if let SegmentCondition::Damaged(damaged) = &mut segment.state
             && let Some(build) = damaged.build.take()
         {
-            damaged.next_run = 0;
+            damaged.next_span = 0;
             // Report the earlier failure.
             let _ = remove_if_there(&*self.shared.disk, &build.path);
         }

@@ -8,7 +8,7 @@ use segment_log::{AppendJournalSettings, LogSettings, OpenLogError};
 use super::{Subject, adopt_all, append_to_all, journal, opened};
 use crate::harness::{directory, directory_with, entries, overwrite, seeds};
 
-const ROUNDS: u64 = 40;
+const PASSES: u64 = 40;
 
 #[derive(Clone, Copy, Debug)]
 enum Harm {
@@ -21,13 +21,13 @@ enum Harm {
     Removed,
 }
 
-/// Three logs after `ROUNDS` journaled appends each. Their ends were last recorded `unrecorded` rounds earlier.
+/// Three logs after `PASSES` journaled appends each. Their ends were last recorded `unrecorded` passes earlier.
 fn written(disk: &SimulatedDisk, unrecorded: u64) -> Vec<Subject> {
     let first = directory(disk.mount());
     let mut logs = opened(&first, 3, &LogSettings::default());
-    for round in 0..ROUNDS {
-        append_to_all(&mut logs, &first, round);
-        if round + unrecorded < ROUNDS {
+    for pass in 0..PASSES {
+        append_to_all(&mut logs, &first, pass);
+        if pass + unrecorded < PASSES {
             first.record_ends();
         }
     }
@@ -178,11 +178,11 @@ fn a_power_cut_alone_is_never_taken_for_damage_to_the_journal() {
         let mut logs = opened(&first, 3, &LogSettings::default());
         append_to_all(&mut logs, &first, 0);
         disk.write_fails_after(seed % 150 + 1);
-        for round in 1..12 {
+        for pass in 1..12 {
             if logs.iter().any(|log| log.log().failed().is_some()) {
                 break;
             }
-            append_to_all(&mut logs, &first, round);
+            append_to_all(&mut logs, &first, pass);
             first.record_ends();
         }
         let _ = first.close();
