@@ -14,6 +14,7 @@ use peers::{Inboxes, Peers};
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
+use tokio_util::task::TaskTracker;
 
 use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
@@ -44,6 +45,8 @@ pub struct Replication {
     /// openraft's configuration per slowdown factor.
     slow: Mutex<BTreeMap<u32, Configs>>,
     groups: Arc<Mutex<GroupSlots>>,
+    /// Tracks the calls that are opening a group, so that a shutdown can wait for them.
+    opens: TaskTracker,
     freed: watch::Sender<u64>,
     attached: OnceLock<AttachedFactory>,
     /// Routes this replica's calls to its own peer service.
@@ -93,6 +96,7 @@ impl Replication {
             next_core: AtomicUsize::new(0),
             slow: Mutex::default(),
             groups: Arc::default(),
+            opens: TaskTracker::new(),
             freed: watch::Sender::default(),
             attached: OnceLock::new(),
             local_service: Arc::default(),
@@ -397,7 +401,8 @@ impl Replication {
         Ok(StateGroup::new(group.await?, machine))
     }
 
-    /// Stops every group. The caller then closes the log directory and the cores, in that order.
+    /// Stops every group, and waits for the calls that are still opening one, which then fail. The caller then closes
+    /// the log directory and the cores, in that order.
     #[boxed]
     pub async fn shutdown(&self) {
         let open: Vec<_> = {
@@ -407,6 +412,8 @@ impl Replication {
             open.collect()
         };
         join_all(open.iter().map(|group| group.stop())).await;
+        self.opens.close();
+        self.opens.wait().await;
         self.context.pulses.close();
     }
 
@@ -439,11 +446,12 @@ impl Replication {
         machine: Machine,
     ) -> Result<Arc<RaftGroup>, OpenGroupError> {
         let path = opening.path.clone();
+        // Taken before `closed` is read, so that a shutdown either waits for this call or is seen by it.
+        let _counted = self.opens.token();
         {
             let mut groups = self.groups.lock();
             if groups.closed {
-                let reason = "the broker is shutting down".into();
-                return Err(OpenGroupError::Stopped { reason });
+                return Err(shutting_down());
             }
             if let Some(open) = groups.open.get(&path) {
                 let recovering = open.as_ref().and_then(|open| open.recovering());
@@ -452,13 +460,26 @@ impl Replication {
             groups.open.insert(path.clone(), None);
         }
         let opened = RaftGroup::open(context, self.next_home(), opening, machine).await;
-        let mut groups = self.groups.lock();
-        match &opened {
-            Ok(group) => drop(groups.open.insert(path, Some(group.clone()))),
-            Err(_) => drop(groups.open.remove(&path)),
+        {
+            let mut groups = self.groups.lock();
+            if let Ok(group) = &opened
+                && !groups.closed
+            {
+                groups.open.insert(path, Some(group.clone()));
+                return opened;
+            }
+            groups.open.remove(&path);
         }
-        opened
+        // A shutdown that began meanwhile has found the slot empty, so this call must stop the group.
+        let group = opened?;
+        group.stop().await;
+        Err(shutting_down())
     }
+}
+
+fn shutting_down() -> OpenGroupError {
+    let reason = "the broker is shutting down".into();
+    OpenGroupError::Stopped { reason }
 }
 
 pub(crate) fn state_path(name: &str) -> PathBuf {

@@ -26,7 +26,7 @@ pub(crate) const TOPIC: TopicId = TopicId::from_bytes([7; 16]);
 /// One process: a log directory, its cores, its groups.
 pub(crate) struct Process {
     pub(crate) replication: Arc<Replication>,
-    directory: Arc<LogDirectory>,
+    pub(crate) directory: Arc<LogDirectory>,
     cores: Arc<Cores>,
 }
 

@@ -31,6 +31,7 @@ mod repairs;
 mod replicated;
 mod service;
 mod shaken;
+mod shutdowns;
 mod slow_syncs;
 mod sole;
 mod states;
