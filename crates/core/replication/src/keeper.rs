@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::members::Members;
 use crate::modes::idle_time::IdleTime;
-use crate::modes::{Instance, InstanceState, Instances, heartbeats, tickets};
+use crate::modes::{Instance, InstanceState, Instances, enrolments, heartbeats};
 use crate::process;
 use crate::raft::handover::Handover;
 use crate::raft::shared::GroupShared;
@@ -150,7 +150,7 @@ impl Keeper {
                     biased;
                     () = changed => continue,
                     reason = self.instances.sole.keep(idle.usual) => return self.failure().unwrap_or(reason),
-                    never = tickets::keep(&self.instances, &dormant) => match never {},
+                    never = enrolments::keep(&self.instances, &dormant) => match never {},
                 },
             };
             let idle_time = idle.at(Instant::now());

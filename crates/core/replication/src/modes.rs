@@ -8,9 +8,9 @@
 //! │         │                                   ┌───────────────┐                                     │         │
 //! │         │                                   │               │◀─ Instances::rest, follower::rest ──│         │
 //! │         │                                   │ resting       │─ RestGate::open, RestGate::pass ───▶│         │
-//! │         │                                   │               │─ Ticks::end_ticket ────────────────▶│         │
+//! │         │                                   │               │─ Ticks::end_enrolment ─────────────▶│         │
 //! │         │                                   └───────┬───────┘                                     │         │
-//! │         │ hibernate_as_leader, hibernate_as_follower▼                                             │ running │
+//! │         │                                           ▼ hibernate_as_leader, hibernate_as_follower  │ running │
 //! │         │                                   ┌───────────────┐                                     │         │
 //! │         │                                   │               │◀─ hibernate_as_leader ──────────────│         │
 //! │         │                                   │ hibernating   │◀─ hibernate_as_follower ────────────│         │
@@ -42,8 +42,8 @@
 //! | repairing | none | copies the entries that it is missing | [`recovery::repair`] |
 //! | in doubt | none | copies what it may have lost | [`recovery::doubt`] |
 //!
-//! The leader decides when a group rests or hibernates. It asks its followers in [`tickets`], and they answer in
-//! [`follower`]. A rest also ends when one of its tickets does.
+//! The leader decides when a group rests or hibernates. It asks its followers in [`enrolments`], and they answer in
+//! [`follower`]. A rest also ends when one of its enrolments does.
 //!
 //! No single type holds the mode. [`InstanceState`] is `Runs` for a running, newcomer or resting replica, and
 //! `Hibernates` for a hibernating replica or a sole writer. During a repair or a doubt, a `RecoveryTask` occupies the
@@ -54,6 +54,7 @@
 //! hibernates only if it has no other member.
 
 mod dormant;
+pub(crate) mod enrolments;
 pub(crate) mod follower;
 pub(crate) mod heartbeats;
 mod hibernate;
@@ -66,7 +67,6 @@ pub(crate) mod recovery;
 mod rest;
 mod resume;
 pub(crate) mod sole;
-pub(crate) mod tickets;
 mod uses;
 mod wake;
 

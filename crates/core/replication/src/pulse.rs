@@ -3,14 +3,14 @@
 //!
 //! ```text
 //! leader's broker                                         follower's broker
-//!   group ── Hibernate(ticket, vote, last entry) ────────▶ group: holds the ticket while it hibernates under that vote
-//!   Contact ── Pulse(session, tickets ended here) ───────▶ Contact
-//!           ◀─ tickets ended there ───────────────────────
+//!   group ── Hibernate(enrolment, vote, last entry) ─────▶ group: holds it while it hibernates under that vote
+//!   Contact ── Pulse(session, enrolments ended here) ────▶ Contact
+//!           ◀─ enrolments ended there ────────────────────
 //! ```
 //!
-//! An answered pulse is a heartbeat, and its acknowledgement, for every [`Ticket`] of its session that has not ended. A
-//! pulse without an answer ends the session with all its tickets, so the end of a ticket is never missed; the leaders
-//! then issue new ones. This module does not know about groups or Raft.
+//! An answered pulse is a heartbeat, and its acknowledgement, for every [`Enrolment`] of its session that has not
+//! ended. A pulse without an answer ends the session with all its enrolments, so the end of an enrolment is never
+//! missed; the leaders then issue new ones. This module does not know about groups or Raft.
 
 mod contact;
 mod grid;
@@ -32,7 +32,7 @@ use crate::settings::ReplicationSettings;
 
 pub(crate) use contact::Contact;
 pub(crate) use grid::BeatGrid;
-pub(crate) use session::{Ticket, TicketId};
+pub(crate) use session::{Enrolment, EnrolmentId};
 
 /// The contacts of one data directory with other brokers.
 pub(crate) struct Pulses {

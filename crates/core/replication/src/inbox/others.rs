@@ -47,8 +47,8 @@ pub(super) async fn vote(
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
         return Err("the group hibernates, and its leader's lease has not expired".into());
     }
-    // End the ticket first, or a pulse could renew the lease after the check below.
-    group.instances.ticks.end_ticket();
+    // End the enrolment first, or a pulse could renew the lease after the check below.
+    group.instances.ticks.end_enrolment();
     let leader = group.known_leader();
     if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
     {

@@ -88,7 +88,7 @@ impl<'a> Successor<'a> {
             let alarm = self.leader.alarm.notified();
             let changed = self.instances.changed.notified();
             let dormant = self.instances.dormant();
-            let ticket_ends = dormant.and_then(|now| now.followed()?.ticket_ends());
+            let enrolment_ends = dormant.and_then(|now| now.followed()?.enrolment_ends());
             let due = self.due_in();
             if due == Some(Duration::ZERO) {
                 Box::pin(self.stand()).await;
@@ -97,7 +97,7 @@ impl<'a> Successor<'a> {
             tokio::select! {
                 () = alarm => {}
                 () = changed => {}
-                Some(()) = OptionFuture::from(ticket_ends) => {}
+                Some(()) = OptionFuture::from(enrolment_ends) => {}
                 Some(()) = OptionFuture::from(due.map(|due| Box::pin(sleep(due)))) => {}
             }
         }
@@ -118,7 +118,7 @@ impl<'a> Successor<'a> {
         let followed = dormant.as_ref().and_then(|now| now.followed());
         let silence = instances.leader_silence();
         let silent = followed
-            .filter(|leader| self.leader.is_silent() || leader.ticket_ends().is_none())
+            .filter(|leader| self.leader.is_silent() || leader.enrolment_ends().is_none())
             .map(|_| (instances.election_timeout + turn).saturating_sub(silence));
         let lost = self.leader.lost_for();
         let lost = lost

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::lease::reached_by;
-use crate::pulse::{Contact, Ticket};
+use crate::pulse::{Contact, Enrolment};
 use crate::raft::types::{RaftLogId, Vote};
 
 /// The state of a replica without a Raft instance, or of a resting leader. All members are voters, and this replica has
@@ -36,9 +36,9 @@ pub(crate) struct DormantPeer {
 
 struct DormantPeerState {
     matched: Option<RaftLogId>,
-    /// The last contact with the peer, not counting the pulses that renew `ticket`.
+    /// The last contact with the peer, not counting the pulses that renew `enrolment`.
     heard: Option<Instant>,
-    ticket: Option<Ticket>,
+    enrolment: Option<Enrolment>,
 }
 
 impl Dormant {
@@ -83,11 +83,12 @@ impl Dormant {
         reached_by(self.followers_needed(), heard)
     }
 
-    /// Whether this replica leads, and a quorum still holds its tickets at a pulse sent after this call. If so, no
+    /// Whether this replica leads, and a quorum still holds its enrolments at a pulse sent after this call. If so, no
     /// other leader was elected before the call.
     pub(crate) async fn confirm(&self) -> bool {
         let asked = self.followers().iter();
-        let asked = asked.filter_map(|one| one.known.lock().ticket.as_ref().map(Ticket::confirm));
+        let asked =
+            asked.filter_map(|one| one.known.lock().enrolment.as_ref().map(Enrolment::confirm));
         let mut asked: FuturesUnordered<_> = asked.collect();
         let mut missing = self.followers_needed();
         while missing > 0
@@ -99,9 +100,9 @@ impl Dormant {
     }
 
     /// Stops pulses from counting for this group.
-    pub(crate) fn end_tickets(&self) {
+    pub(crate) fn end_enrolments(&self) {
         for partner in self.followers().iter().chain(self.followed()) {
-            partner.known.lock().end_ticket();
+            partner.known.lock().end_enrolment();
         }
     }
 }
@@ -115,7 +116,7 @@ impl DormantPeer {
         let known = Mutex::new(DormantPeerState {
             matched,
             heard,
-            ticket: None,
+            enrolment: None,
         });
         Self { contact, known }
     }
@@ -129,34 +130,39 @@ impl DormantPeer {
     /// that it acknowledged. If it is the leader, this is the arrival time of its newest request or pulse.
     pub(crate) fn heard(&self) -> Option<Instant> {
         let known = self.known.lock();
-        known.heard.max(known.ticket.as_ref().map(Ticket::renewed))
+        known
+            .heard
+            .max(known.enrolment.as_ref().map(Enrolment::renewed))
     }
 
     pub(crate) fn was_heard_within(&self, time: Duration) -> bool {
         self.heard().is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Records that both replicas had the same vote and log at time `at`. With a ticket, each later pulse confirms that
-    /// they still do.
-    pub(crate) fn record_match(&self, last: RaftLogId, at: Instant, ticket: Option<Ticket>) {
+    /// Records that both replicas had the same vote and log at time `at`. With an enrolment, each later pulse confirms
+    /// that they still do.
+    pub(crate) fn record_match(&self, last: RaftLogId, at: Instant, enrolment: Option<Enrolment>) {
         let mut known = self.known.lock();
-        known.end_ticket();
+        known.end_enrolment();
         known.matched = Some(last);
         known.heard = known.heard.max(Some(at));
-        known.ticket = ticket;
+        known.enrolment = enrolment;
     }
 
-    /// A future that resolves when the peer's ticket ends; `None` if there is no open ticket.
-    pub(crate) fn ticket_ends(&self) -> Option<impl Future<Output = ()> + use<>> {
+    /// A future that resolves when the peer's enrolment ends; `None` if there is no open enrolment.
+    pub(crate) fn enrolment_ends(&self) -> Option<impl Future<Output = ()> + use<>> {
         let known = self.known.lock();
-        let open = known.ticket.as_ref().filter(|ticket| !ticket.has_ended());
-        open.map(Ticket::ended)
+        let open = known
+            .enrolment
+            .as_ref()
+            .filter(|enrolment| !enrolment.has_ended());
+        open.map(Enrolment::ended)
     }
 }
 
 impl DormantPeerState {
-    fn end_ticket(&mut self) {
-        let renewed = self.ticket.take().map(|ticket| ticket.end());
+    fn end_enrolment(&mut self) {
+        let renewed = self.enrolment.take().map(|enrolment| enrolment.end());
         self.heard = self.heard.max(renewed);
     }
 }

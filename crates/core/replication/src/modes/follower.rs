@@ -36,7 +36,7 @@ pub(crate) async fn answer(
         return Ok(rest(instances, &asked));
     }
     match instances.hibernate_as_follower(asked).await {
-        Some(true) => Ok(Hibernated::HoldsTicket),
+        Some(true) => Ok(Hibernated::HoldsEnrolment),
         Some(false) => Ok(Hibernated::NotYet),
         None if is_for_raft => Ok(Hibernated::NotYet),
         None => Err("the group has just woken".to_owned()),
@@ -46,13 +46,17 @@ pub(crate) async fn answer(
 fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
     let shared = &instances.shared;
     let position = FollowerPosition::level(asked.vote(), asked.last);
-    let takes = |ticket| instances.ticks.takes_ticket(position, ticket);
+    let takes = |enrolment| instances.ticks.takes_enrolment(position, enrolment);
     let is_held = shared.last_applied() == Some(asked.last)
         && shared.newcomer.is_established()
         && shared.keeps_vote(position.vote)
-        && (instances.pulses.contact(asked.leader).accept(asked.ticket)).is_some_and(takes);
+        && (instances
+            .pulses
+            .contact(asked.leader)
+            .accept(asked.enrolment))
+        .is_some_and(takes);
     match is_held {
-        true => Hibernated::HoldsTicket,
+        true => Hibernated::HoldsEnrolment,
         false => Hibernated::NotYet,
     }
 }

@@ -10,13 +10,13 @@ use model::GroupId;
 use peers::RequestKind;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::tickets;
+use super::enrolments;
 use super::{Dormant, Instance, Instances};
 use crate::raft::network::Withheld;
 use crate::raft::ticks::part_of;
 use crate::raft::wire::Hibernated;
 
-/// If a follower does not accept its ticket, the group waits this many heartbeat intervals before it tries to rest
+/// If a follower does not accept its enrolment, the group waits this many heartbeat intervals before it tries to rest
 /// again.
 const RESTLESS_BEATS: u32 = 10;
 
@@ -45,7 +45,7 @@ pub(crate) async fn send(
             && since_start(instances.quorum_silence()) >= interval / 2
             && let Some(quiet) = instances.quiet_leader(raft).map(Arc::new)
         {
-            match Box::pin(timeout(interval, issue_tickets(instances, &quiet))).await {
+            match Box::pin(timeout(interval, issue_enrolments(instances, &quiet))).await {
                 Ok(true) => has_written = Box::pin(instances.rest(raft, &quiet)).await,
                 _ => rests_from = Instant::now() + interval * RESTLESS_BEATS,
             }
@@ -74,11 +74,11 @@ fn is_silent_after(unconfirmed: Duration, lease: Duration) -> bool {
     (unconfirmed.checked_sub(lease)).is_some_and(|over| (over.as_nanos() / phase).is_multiple_of(2))
 }
 
-/// Offers each follower a ticket for a rest. Returns whether all of them hold one.
-async fn issue_tickets(instances: &Instances, quiet: &Dormant) -> bool {
+/// Offers each follower an enrolment for a rest. Returns whether all of them hold one.
+async fn issue_enrolments(instances: &Instances, quiet: &Dormant) -> bool {
     let asked = (quiet.followers().iter())
-        .map(|one| tickets::offer(instances, RequestKind::Rest, quiet, one));
-    (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsTicket)))
+        .map(|one| enrolments::offer(instances, RequestKind::Rest, quiet, one));
+    (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsEnrolment)))
 }
 
 /// Stops withholding heartbeats and the commit index when the leadership ends.

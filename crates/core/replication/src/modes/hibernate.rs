@@ -63,7 +63,7 @@ impl Instances {
         })
     }
 
-    /// Hibernates at the leader's request. Returns whether this replica holds the ticket; `None` if it does not
+    /// Hibernates at the leader's request. Returns whether this replica holds the enrolment; `None` if it does not
     /// hibernate under that leader.
     pub(crate) async fn hibernate_as_follower(self: &Arc<Self>, asked: Hibernate) -> Option<bool> {
         let this = self.clone();
@@ -78,11 +78,11 @@ impl Instances {
             };
             this.hibernate(dormant).await;
             let dormant = this.dormant_as(&asked).filter(|_| !this.is_closed())?;
-            let ticket = contact.accept(asked.ticket);
-            let is_held = ticket.is_some();
+            let enrolment = contact.accept(asked.enrolment);
+            let is_held = enrolment.is_some();
             dormant
                 .followed()?
-                .record_match(asked.last, Instant::now(), ticket);
+                .record_match(asked.last, Instant::now(), enrolment);
             this.changed.notify_waiters();
             Some(is_held)
         });
@@ -121,7 +121,7 @@ impl Instances {
             is_ready
                 || (one.contact.is_unreachable() && !one.was_heard_within(self.election_timeout))
         };
-        // The lease must last until the followers hold their tickets.
+        // The lease must last until the followers hold their enrolments.
         let is_fresh = |at: Instant| at.elapsed() < self.lease() / 2;
         let followers = dormant.followers();
         let has_quorum = followers.is_empty() || dormant.confirmed_at().is_some_and(is_fresh);

@@ -69,7 +69,7 @@ pub(crate) struct Instances {
     /// The leader's state from its current or most recent rest or hibernation. The pulses recorded there count towards
     /// the running instance's lease.
     pub(super) last_quiet: Mutex<Option<Arc<Dormant>>>,
-    /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
+    /// Notifies its waiters when the group wakes, hibernates, takes an enrolment or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
     pub(crate) rest_gate: RestGate,
@@ -333,7 +333,7 @@ impl Instances {
     pub(super) async fn shut_down(&self) {
         let raft = match self.state() {
             InstanceState::Runs(raft) => raft,
-            InstanceState::Hibernates(dormant) => return dormant.end_tickets(),
+            InstanceState::Hibernates(dormant) => return dormant.end_enrolments(),
         };
         if let Err(error) = raft.shutdown().await {
             tracing::error!(log = %self.shared.log.path().display(), %error, "Raft has crashed");

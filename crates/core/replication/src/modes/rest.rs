@@ -37,8 +37,8 @@ pub(crate) struct RestGate {
 }
 
 struct RestWaiters {
-    /// The resting leader's state. Callers end its tickets themselves instead of leaving that to the home core, so that
-    /// the followers replace a leader whose core hangs.
+    /// The resting leader's state. Callers end its enrolments themselves instead of leaving that to the home core, so
+    /// that the followers replace a leader whose core hangs.
     quiet: Arc<Dormant>,
     writes: Vec<RaftWrite>,
 }
@@ -67,7 +67,7 @@ impl RestGate {
         match &mut *self.waiting.lock() {
             None => return Some(write),
             Some(waiting) => {
-                waiting.quiet.end_tickets();
+                waiting.quiet.end_enrolments();
                 waiting.writes.push(write);
             }
         }
@@ -80,7 +80,7 @@ impl RestGate {
             let opened = self.opened.notified();
             match &*self.waiting.lock() {
                 None => return,
-                Some(waiting) => waiting.quiet.end_tickets(),
+                Some(waiting) => waiting.quiet.end_enrolments(),
             }
             opened.await;
         }
@@ -104,7 +104,8 @@ impl Instances {
         (is_level && !quiet.followers().is_empty() && self.is_unused(raft, &quiet)).then_some(quiet)
     }
 
-    /// Rests until the instance is needed or a ticket of `quiet` ends. Returns whether proposals have ended the rest.
+    /// Rests until the instance is needed or an enrolment of `quiet` ends. Returns whether proposals have ended the
+    /// rest.
     pub(crate) async fn rest(&self, raft: &Instance, quiet: &Arc<Dormant>) -> bool {
         {
             // Users claim the instance before they take this lock.
@@ -122,10 +123,10 @@ impl Instances {
             quiet,
         };
         *self.last_quiet.lock() = Some(quiet.clone());
-        let tickets =
-            (quiet.followers().iter()).map(|one| Box::pin(OptionFuture::from(one.ticket_ends())));
-        select_all(tickets).await;
-        quiet.end_tickets();
+        let enrolments = (quiet.followers().iter())
+            .map(|one| Box::pin(OptionFuture::from(one.enrolment_ends())));
+        select_all(enrolments).await;
+        quiet.end_enrolments();
         self.renew_raft_lease(raft, quiet).await;
         let mut has_written = false;
         while let Some(writes) = self.rest_gate.take_writes() {
@@ -160,7 +161,7 @@ impl Instances {
 impl Drop for RestGuard<'_> {
     fn drop(&mut self) {
         let Self { instances, quiet } = self;
-        quiet.end_tickets();
+        quiet.end_enrolments();
         let unsent = instances.rest_gate.waiting.lock().take();
         for write in unsent.into_iter().flat_map(|it| it.writes) {
             write.responder.refuse();

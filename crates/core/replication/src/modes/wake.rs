@@ -23,7 +23,7 @@ impl Instances {
     pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
         // Claim first, or a sole replica would shut the new instance down again before this call gets hold of it.
         let _claim = self.uses.claim();
-        self.ticks.end_ticket();
+        self.ticks.end_enrolment();
         self.rest_gate.open().await;
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
@@ -82,8 +82,8 @@ impl Instances {
     }
 
     async fn start_follower(&self, dormant: &Dormant, leader: &DormantPeer) -> Started {
-        // An open ticket confirms the leader, so it must end before the instance can vote for another.
-        dormant.end_tickets();
+        // An open enrolment confirms the leader, so it must end before the instance can vote for another.
+        dormant.end_enrolments();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at, None);
             let position = FollowerPosition::level(dormant.vote(), dormant.last);

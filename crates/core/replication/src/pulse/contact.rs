@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::BeatGrid;
-use super::session::{PulseSession, Ticket, TicketId};
+use super::session::{Enrolment, EnrolmentId, PulseSession};
 use super::wire::Pulse;
 use crate::process;
 use crate::settings::ReplicationSettings;
@@ -107,8 +107,8 @@ impl Contact {
         sends.then(|| self.state.lock().answered.elapsed())
     }
 
-    /// A new ticket, as soon as the broker answers pulses; `None` if it refuses them.
-    pub(crate) async fn issue(&self) -> Option<Ticket> {
+    /// A new enrolment, as soon as the broker answers pulses; `None` if it refuses them.
+    pub(crate) async fn issue(&self) -> Option<Enrolment> {
         loop {
             let answers = self.answers.notified();
             match &self.state.lock().outgoing {
@@ -120,8 +120,8 @@ impl Contact {
         }
     }
 
-    /// Opens the follower's side of a ticket that the other broker has issued; `None` if the ticket has ended.
-    pub(crate) fn accept(&self, id: TicketId) -> Option<Ticket> {
+    /// Opens the follower's side of an enrolment that the other broker has issued; `None` if the enrolment has ended.
+    pub(crate) fn accept(&self, id: EnrolmentId) -> Option<Enrolment> {
         let session = self.state.lock().incoming.clone();
         session
             .filter(|known| known.id == id.session)?
@@ -139,7 +139,7 @@ impl Contact {
         let is_first = state.incoming.is_none();
         let new = || PulseSession::new(pulse.session);
         let session = state.incoming.get_or_insert_with(new);
-        // Renew before reporting, so that every ticket that the answer does not report as ended has been renewed.
+        // Renew before reporting, so that every enrolment that the answer does not report as ended has been renewed.
         session.renew(&pulse.ended, now);
         Pulse {
             session: pulse.session,
@@ -219,7 +219,7 @@ impl Contact {
         }
     }
 
-    /// Sends one pulse. Returns the tickets that have ended at the other broker.
+    /// Sends one pulse. Returns the enrolments that have ended at the other broker.
     async fn send(&self, peers: &dyn Peers, pulse: &Pulse) -> Result<Vec<u64>, Outgoing> {
         let request = PeerRequest {
             group: GroupId::PULSES,

@@ -1,4 +1,4 @@
-//! A pulse session: an unbroken series of pulses between two brokers, and the tickets that those pulses renew.
+//! A pulse session: an unbroken series of pulses between two brokers, and the enrolments that those pulses renew.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,31 +7,31 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce, watch};
 use tokio::time::Instant;
 
-/// Names a ticket on both brokers.
+/// Names an enrolment on both brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TicketId {
+pub(crate) struct EnrolmentId {
     pub(crate) session: u64,
     pub(crate) number: u64,
 }
 
-/// Set when a ticket ends, to the time of its last renewal.
-type TicketEnd = Arc<SetOnce<Instant>>;
+/// Set when an enrolment ends, to the time of its last renewal.
+type EnrolmentEnd = Arc<SetOnce<Instant>>;
 
 /// One side of a session.
 pub(crate) struct PulseSession {
     pub(super) id: u64,
-    tickets: Mutex<Tickets>,
-    /// How many pulses have renewed the tickets.
+    enrolments: Mutex<Enrolments>,
+    /// How many pulses have renewed the enrolments.
     renewals: watch::Sender<u64>,
     /// Asks for the next pulse at once.
     pub(super) hurry: Notify,
 }
 
-struct Tickets {
-    open: BTreeMap<u64, TicketEnd>,
-    /// The tickets that have ended here, and are not yet reported to the peer.
+struct Enrolments {
+    open: BTreeMap<u64, EnrolmentEnd>,
+    /// The enrolments that have ended here, and are not yet reported to the peer.
     ended: Vec<u64>,
-    /// No ticket with a lower number may be opened any more.
+    /// No enrolment with a lower number may be opened any more.
     floor: u64,
     renewed: Instant,
     /// How many pulses have begun.
@@ -43,7 +43,7 @@ impl PulseSession {
     pub(super) fn new(id: u64) -> Arc<Self> {
         Arc::new(Self {
             id,
-            tickets: Mutex::new(Tickets {
+            enrolments: Mutex::new(Enrolments {
                 open: BTreeMap::new(),
                 ended: Vec::new(),
                 floor: 0,
@@ -56,107 +56,110 @@ impl PulseSession {
         })
     }
 
-    /// A new ticket, on the leader's side; `None` once the session is closed.
-    pub(super) fn issue(self: &Arc<Self>) -> Option<Ticket> {
-        let mut tickets = self.tickets.lock();
-        let number = tickets.floor;
-        let ticket = self.open(&mut tickets, number);
-        tickets.floor = number.saturating_add(1);
-        ticket
+    /// A new enrolment, on the leader's side; `None` once the session is closed.
+    pub(super) fn issue(self: &Arc<Self>) -> Option<Enrolment> {
+        let mut enrolments = self.enrolments.lock();
+        let number = enrolments.floor;
+        let enrolment = self.open(&mut enrolments, number);
+        enrolments.floor = number.saturating_add(1);
+        enrolment
     }
 
-    /// The follower's side of a ticket; `None` if it may have ended before it arrived.
-    pub(super) fn accept(self: &Arc<Self>, number: u64) -> Option<Ticket> {
-        self.open(&mut self.tickets.lock(), number)
+    /// The follower's side of an enrolment; `None` if it may have ended before it arrived.
+    pub(super) fn accept(self: &Arc<Self>, number: u64) -> Option<Enrolment> {
+        self.open(&mut self.enrolments.lock(), number)
     }
 
-    fn open(self: &Arc<Self>, tickets: &mut Tickets, number: u64) -> Option<Ticket> {
-        if tickets.is_closed || number < tickets.floor || tickets.open.contains_key(&number) {
+    fn open(self: &Arc<Self>, enrolments: &mut Enrolments, number: u64) -> Option<Enrolment> {
+        if enrolments.is_closed
+            || number < enrolments.floor
+            || enrolments.open.contains_key(&number)
+        {
             return None;
         }
-        let end = TicketEnd::default();
-        tickets.open.insert(number, end.clone());
-        Some(Ticket {
+        let end = EnrolmentEnd::default();
+        enrolments.open.insert(number, end.clone());
+        Some(Enrolment {
             session: self.clone(),
             number,
             end,
         })
     }
 
-    /// Begins a pulse or an answer. Returns the ended tickets that it must report.
+    /// Begins a pulse or an answer. Returns the ended enrolments that it must report.
     pub(super) fn report(&self) -> Vec<u64> {
-        let mut tickets = self.tickets.lock();
-        tickets.pulses += 1;
-        std::mem::take(&mut tickets.ended)
+        let mut enrolments = self.enrolments.lock();
+        enrolments.pulses += 1;
+        std::mem::take(&mut enrolments.ended)
     }
 
-    /// Ends the tickets that the peer reports, and renews the others as of `at`.
+    /// Ends the enrolments that the peer reports, and renews the others as of `at`.
     pub(super) fn renew(&self, ended: &[u64], at: Instant) {
-        let mut tickets = self.tickets.lock();
+        let mut enrolments = self.enrolments.lock();
         for number in ended {
-            if !tickets.end(*number) {
-                // The report of the end may have overtaken the request that carries the ticket, which must then not
+            if !enrolments.end(*number) {
+                // The report of the end may have overtaken the request that carries the enrolment, which must then not
                 // open.
-                tickets.floor = tickets.floor.max(number.saturating_add(1));
+                enrolments.floor = enrolments.floor.max(number.saturating_add(1));
             }
         }
-        tickets.renewed = at;
-        self.renewals.send_replace(tickets.pulses);
+        enrolments.renewed = at;
+        self.renewals.send_replace(enrolments.pulses);
     }
 
     pub(super) fn renewed(&self) -> Instant {
-        self.tickets.lock().renewed
+        self.enrolments.lock().renewed
     }
 
-    /// Ends all tickets permanently.
+    /// Ends all enrolments permanently.
     pub(super) fn close(&self) {
-        let mut tickets = self.tickets.lock();
-        tickets.is_closed = true;
-        while let Some(number) = tickets.open.keys().next().copied() {
-            tickets.end(number);
+        let mut enrolments = self.enrolments.lock();
+        enrolments.is_closed = true;
+        while let Some(number) = enrolments.open.keys().next().copied() {
+            enrolments.end(number);
         }
     }
 }
 
-impl Tickets {
-    /// Ends a ticket. Returns whether it was open.
+impl Enrolments {
+    /// Ends an enrolment. Returns whether it was open.
     fn end(&mut self, number: u64) -> bool {
         let end = self.open.remove(&number);
         end.is_some_and(|end| end.set(self.renewed).is_ok())
     }
 }
 
-/// One group's registration with a pulse session: while it is open, each pulse counts as a heartbeat of that group.
-/// Dropping the ticket ends it on both brokers.
-pub(crate) struct Ticket {
+/// One group's enrolment in a pulse session: while it is open, each pulse counts as a heartbeat of that group.
+/// Dropping the enrolment ends it on both brokers.
+pub(crate) struct Enrolment {
     session: Arc<PulseSession>,
     number: u64,
-    end: TicketEnd,
+    end: EnrolmentEnd,
 }
 
-impl Ticket {
-    pub(crate) fn id(&self) -> TicketId {
-        TicketId {
+impl Enrolment {
+    pub(crate) fn id(&self) -> EnrolmentId {
+        EnrolmentId {
             session: self.session.id,
             number: self.number,
         }
     }
 
-    /// When the last pulse that renewed this ticket was sent (on the leader's side) or received (on the follower's).
+    /// When the last pulse that renewed this enrolment was sent (on the leader's side) or received (on the follower's).
     pub(crate) fn renewed(&self) -> Instant {
-        // Read the session's time first. A pulse ends tickets before it renews the others, so an ended ticket never
-        // gets a later pulse's time.
+        // Read the session's time first. A pulse ends enrolments before it renews the others, so an ended enrolment
+        // never gets a later pulse's time.
         let renewed = self.session.renewed();
         self.end.get().copied().unwrap_or(renewed)
     }
 
-    /// Ends the ticket, and returns the time of its last renewal.
+    /// Ends the enrolment, and returns the time of its last renewal.
     pub(crate) fn end(&self) -> Instant {
-        let mut tickets = self.session.tickets.lock();
-        if !self.has_ended() && tickets.end(self.number) {
-            tickets.ended.push(self.number);
+        let mut enrolments = self.session.enrolments.lock();
+        if !self.has_ended() && enrolments.end(self.number) {
+            enrolments.ended.push(self.number);
         }
-        drop(tickets);
+        drop(enrolments);
         self.renewed()
     }
 
@@ -164,7 +167,7 @@ impl Ticket {
         self.end.initialized()
     }
 
-    /// Resolves once the ticket has ended.
+    /// Resolves once the enrolment has ended.
     pub(crate) fn ended(&self) -> impl Future<Output = ()> + use<> {
         let end = self.end.clone();
         async move {
@@ -172,9 +175,9 @@ impl Ticket {
         }
     }
 
-    /// Whether the follower holds the ticket when it answers a pulse that is sent after this call.
+    /// Whether the follower holds the enrolment when it answers a pulse that is sent after this call.
     pub(crate) fn confirm(&self) -> impl Future<Output = bool> + use<> {
-        let begun = self.session.tickets.lock().pulses;
+        let begun = self.session.enrolments.lock().pulses;
         let mut renewals = self.session.renewals.subscribe();
         let end = self.end.clone();
         self.session.hurry.notify_one();
@@ -188,7 +191,7 @@ impl Ticket {
     }
 }
 
-impl Drop for Ticket {
+impl Drop for Enrolment {
     fn drop(&mut self) {
         self.end();
     }
@@ -203,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pulse_renews_only_the_tickets_that_it_does_not_end() {
+    fn a_pulse_renews_only_the_enrolments_that_it_does_not_end() {
         let session = PulseSession::new(1);
         let [kept, ended] = [(); 2].map(|()| session.issue().unwrap());
         let before = session.renewed();
@@ -215,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_whose_end_has_overtaken_it_is_not_accepted() {
+    fn an_enrolment_whose_end_has_overtaken_it_is_not_accepted() {
         let session = PulseSession::new(1);
         session.renew(&[3], Instant::now());
         assert!(session.accept(3).is_none());
@@ -225,17 +228,17 @@ mod tests {
     #[test]
     fn a_pulse_that_was_on_its_way_confirms_nothing() {
         let session = PulseSession::new(1);
-        let ticket = session.issue().unwrap();
+        let enrolment = session.issue().unwrap();
         session.report();
-        let mut confirmed = Box::pin(ticket.confirm());
+        let mut confirmed = Box::pin(enrolment.confirm());
         session.renew(&[], Instant::now());
         assert_eq!(confirmed.as_mut().now_or_never(), None);
         session.report();
         session.renew(&[], Instant::now());
         assert_eq!(confirmed.now_or_never(), Some(true));
-        let confirmed = ticket.confirm();
+        let confirmed = enrolment.confirm();
         session.report();
-        session.renew(&[ticket.number], Instant::now());
+        session.renew(&[enrolment.number], Instant::now());
         assert_eq!(confirmed.now_or_never(), Some(false));
     }
 }

@@ -1,7 +1,7 @@
 //! A pulse between brokers; its answer has the same form. Big-endian.
 //!
 //! ```text
-//! u64 session, u8 1 if the sender had no such session before, then a u64 for each ticket that has ended at the sender
+//! u64 session, u8 1 if the sender had no such session before, then a u64 per enrolment that has ended at the sender
 //! ```
 
 use bytes::{Buf, BufMut, Bytes};
@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 pub(crate) struct Pulse {
     pub(crate) session: u64,
     /// Whether the sender had no such session before. If a pulse and its answer disagree on this, one side has
-    /// restarted and has none of the tickets.
+    /// restarted and has none of the enrolments.
     pub(crate) is_first: bool,
     pub(crate) ended: Vec<u64>,
 }
@@ -21,7 +21,9 @@ impl Pulse {
         let mut bytes = Vec::new();
         bytes.put_u64(self.session);
         bytes.put_u8(u8::from(self.is_first));
-        self.ended.iter().for_each(|ticket| bytes.put_u64(*ticket));
+        self.ended
+            .iter()
+            .for_each(|enrolment| bytes.put_u64(*enrolment));
         bytes.into()
     }
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::types::{RaftLogId, Vote};
 use crate::process;
-use crate::pulse::Ticket;
+use crate::pulse::Enrolment;
 use crate::settings::ReplicationSettings;
 
 /// The timer state of one group, shared by its successive instances.
@@ -59,8 +59,8 @@ struct LeaderContact {
     accepted: Option<FollowerPosition>,
     follows: bool,
     /// Held while the group rests.
-    ticket: Option<Ticket>,
-    /// The last renewal of the tickets that have ended.
+    enrolment: Option<Enrolment>,
+    /// The last renewal of the enrolments that have ended.
     pulsed: Option<Instant>,
 }
 
@@ -76,7 +76,7 @@ impl Ticks {
     /// Records an accepted leader request that arrived at `at`. Heartbeats may repeat `position` from now on.
     pub(crate) fn heard(&self, at: Instant, position: Option<FollowerPosition>) {
         let mut contact = self.contact.lock();
-        contact.end_ticket();
+        contact.end_enrolment();
         contact.heard = contact.heard.max(Some(at));
         contact.accepted = position.filter(|_| contact.follows);
     }
@@ -107,19 +107,19 @@ impl Ticks {
         self.contact.lock().silence()
     }
 
-    /// Keeps the ticket, so that pulses renew the lease. Returns false if another request was accepted after
+    /// Keeps the enrolment, so that pulses renew the lease. Returns false if another request was accepted after
     /// `position`.
-    pub(crate) fn takes_ticket(&self, position: FollowerPosition, ticket: Ticket) -> bool {
+    pub(crate) fn takes_enrolment(&self, position: FollowerPosition, enrolment: Enrolment) -> bool {
         let mut contact = self.contact.lock();
-        contact.end_ticket();
-        contact.ticket = Some(ticket).filter(|_| contact.accepted == Some(position));
-        contact.ticket.is_some()
+        contact.end_enrolment();
+        contact.enrolment = Some(enrolment).filter(|_| contact.accepted == Some(position));
+        contact.enrolment.is_some()
     }
 
-    /// Ends the ticket, if any. An open ticket confirms the leader, so it must end before this replica votes or stands
-    /// for election.
-    pub(crate) fn end_ticket(&self) {
-        self.contact.lock().end_ticket();
+    /// Ends the enrolment, if any. An open enrolment confirms the leader, so it must end before this replica votes or
+    /// stands for election.
+    pub(crate) fn end_enrolment(&self) {
+        self.contact.lock().end_enrolment();
     }
 
     /// The time of a resting leader's last pulse. At that time this follower had applied the whole log.
@@ -145,7 +145,7 @@ impl Ticks {
             };
             let ticks = silence >= quiet;
             if ticks {
-                self.end_ticket();
+                self.end_enrolment();
             }
             tick(ticks);
             sleep(if ticks { timeout / 2 } else { quiet - silence }).await;
@@ -155,13 +155,14 @@ impl Ticks {
 
 impl LeaderContact {
     fn pulsed_at(&self) -> Option<Instant> {
-        self.pulsed.max(self.ticket.as_ref().map(Ticket::renewed))
+        self.pulsed
+            .max(self.enrolment.as_ref().map(Enrolment::renewed))
     }
 
-    fn end_ticket(&mut self) {
+    fn end_enrolment(&mut self) {
         self.pulsed = self
             .pulsed
-            .max(self.ticket.take().map(|ticket| ticket.end()));
+            .max(self.enrolment.take().map(|enrolment| enrolment.end()));
     }
 
     fn silence(&self) -> Duration {
@@ -179,7 +180,7 @@ impl Drop for FollowGuard<'_> {
         let mut contact = self.0.contact.lock();
         contact.follows = false;
         contact.accepted = None;
-        contact.end_ticket();
+        contact.end_enrolment();
     }
 }
 

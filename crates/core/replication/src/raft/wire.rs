@@ -10,14 +10,14 @@
 //! snapshot  u8 version, vote, u32 CRC-32 of the whole snapshot, u64 its size, u64 part offset;
 //!           the part follows the head
 //! transfer  u8 version, vote, u64 the next leader, id of the last entry
-//! hibernate u8 version, u64 session, u64 ticket, u64 the leader, id of the last entry, which is of its term
+//! hibernate u8 version, u64 session, u64 enrolment, u64 the leader, id of the last entry, which is of its term
 //!
 //! appended  u8 version, u8 1 if the replica is no newcomer,
 //!           then u8 0, id up to which the logs match | u8 1, id that is not there | u8 2, the higher vote
 //! asked     u8 version, vote, u8 1 if granted, id of the last entry
 //! installed u8 version, vote
 //! handed    u8 version, then u8 0 | u8 1, vote expected, vote found | u8 2, id expected, id flushed
-//! hibernated u8 version, then u8 0 holds the ticket | u8 1 not yet | u8 2 has another vote or log
+//! hibernated u8 version, then u8 0 holds the enrolment | u8 1 not yet | u8 2 has another vote or log
 //! ```
 //! Decoding refuses a term that is too large for a batch header, because saving it would stop the group.
 
@@ -31,7 +31,7 @@ use openraft::raft::{
 
 use super::checkpoint::{get_id, put_id};
 use super::types::{RaftLogId, Types, Vote};
-use crate::pulse::TicketId;
+use crate::pulse::EnrolmentId;
 
 const VERSION: u8 = 1;
 const VOTE_BYTES: usize = 17;
@@ -272,7 +272,7 @@ pub(crate) fn decode_transfer_response(mut bytes: &[u8]) -> Option<TransferLeade
 /// A leader's request that a follower hibernate or rest with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Hibernate {
-    pub(crate) ticket: TicketId,
+    pub(crate) enrolment: EnrolmentId,
     pub(crate) leader: ReplicaId,
     /// The leader's last entry: committed, and of its term.
     pub(crate) last: RaftLogId,
@@ -286,8 +286,8 @@ impl Hibernate {
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(VERSION);
-        bytes.put_u64(self.ticket.session);
-        bytes.put_u64(self.ticket.number);
+        bytes.put_u64(self.enrolment.session);
+        bytes.put_u64(self.enrolment.number);
         bytes.put_u64(self.leader.get());
         put_id(&mut bytes, Some(self.last));
         bytes.freeze()
@@ -296,7 +296,7 @@ impl Hibernate {
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
         version(&mut bytes)?;
         let asked = Self {
-            ticket: TicketId {
+            enrolment: EnrolmentId {
                 session: bytes.try_get_u64().ok()?,
                 number: bytes.try_get_u64().ok()?,
             },
@@ -310,8 +310,8 @@ impl Hibernate {
 /// The answer to [`Hibernate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hibernated {
-    HoldsTicket = 0,
-    /// The follower holds no ticket, and has accepted the request only as a heartbeat.
+    HoldsEnrolment = 0,
+    /// The follower holds no enrolment, and has accepted the request only as a heartbeat.
     NotYet = 1,
     /// The follower has another vote or log.
     Differs = 2,
@@ -323,7 +323,7 @@ impl Hibernated {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut all = [Self::HoldsTicket, Self::NotYet, Self::Differs].into_iter();
+        let mut all = [Self::HoldsEnrolment, Self::NotYet, Self::Differs].into_iter();
         all.find(|answer| bytes == [VERSION, *answer as u8])
     }
 }

@@ -71,7 +71,7 @@ async fn pulses_alone_keep_the_lease_and_the_replicas_in_sync() {
         let was_late = began.elapsed() >= Duration::from_millis(100);
         assert!(was_late && tries < 5, "a read has woken it");
         all_hibernate(&cluster).await;
-        // The leader receives its tickets only after the followers hibernate.
+        // The leader receives its enrolments only after the followers hibernate.
         let before = seen.lock().len();
         until(|| seen.lock().len() > before + 60).await;
     }

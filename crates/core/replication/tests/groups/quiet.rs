@@ -14,7 +14,7 @@ use crate::trio::{Cluster, calm};
 type SeenRequests = Arc<Mutex<Vec<PeerRequest>>>;
 
 /// Three replicas, their leader, and what the next replica receives. Nothing was written for longer than a lease.
-/// Unless it `rests`, the followers refuse their tickets, as older versions do.
+/// Unless it `rests`, the followers refuse their enrolments, as older versions do.
 async fn quiet(rests: bool) -> (Cluster, u64, SeenRequests) {
     let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), |settings| {
         calm(settings);

@@ -1,4 +1,4 @@
-//! A hibernating leader ensures that each follower hibernates with a ticket.
+//! A hibernating leader ensures that each follower hibernates with an enrolment.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use super::Instances;
 use super::dormant::{Dormant, DormantPeer};
 use crate::raft::wire::{Hibernate, Hibernated};
 
-/// Issues tickets again whenever they end, and wakes the group for a follower that needs Raft.
+/// Issues enrolments again whenever they end, and wakes the group for a follower that needs Raft.
 pub(crate) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infallible {
     if dormant.followers().is_empty() {
         return std::future::pending().await;
     }
-    let _end = EndTickets(dormant);
+    let _end = EndEnrolments(dormant);
     loop {
         let followers = dormant.followers().iter();
         select_all(followers.map(|one| Box::pin(keep_one(instances, dormant, one)))).await;
@@ -26,16 +26,16 @@ pub(crate) async fn keep(instances: &Arc<Instances>, dormant: &Dormant) -> Infal
     }
 }
 
-/// Ends the tickets when the leader no longer hibernates, or its group stops.
-struct EndTickets<'a>(&'a Dormant);
+/// Ends the enrolments when the leader no longer hibernates, or its group stops.
+struct EndEnrolments<'a>(&'a Dormant);
 
-impl Drop for EndTickets<'_> {
+impl Drop for EndEnrolments<'_> {
     fn drop(&mut self) {
-        self.0.end_tickets();
+        self.0.end_enrolments();
     }
 }
 
-/// Keeps one follower supplied with tickets. Returns once the group needs a running leader.
+/// Keeps one follower supplied with enrolments. Returns once the group needs a running leader.
 async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) {
     loop {
         let is_held = tokio::select! {
@@ -47,7 +47,7 @@ async fn keep_one(instances: &Instances, dormant: &Dormant, follower: &DormantPe
         if !is_held {
             return;
         }
-        OptionFuture::from(follower.ticket_ends()).await;
+        OptionFuture::from(follower.enrolment_ends()).await;
     }
 }
 
@@ -57,31 +57,31 @@ async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
     }
 }
 
-/// Retries until the follower holds a ticket. Returns false if the follower has a different log or vote, or runs a
+/// Retries until the follower holds an enrolment. Returns false if the follower has a different log or vote, or runs a
 /// version that cannot hibernate.
 async fn issue(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) -> bool {
     loop {
         match offer(instances, RequestKind::Hibernate, dormant, follower).await {
             Some(Hibernated::Differs) => return false,
-            Some(Hibernated::HoldsTicket) => return true,
+            Some(Hibernated::HoldsEnrolment) => return true,
             Some(Hibernated::NotYet) | None => sleep(instances.ticks.heartbeat).await,
         }
     }
 }
 
-/// Asks a follower once to take a ticket, and records its answer.
+/// Asks a follower once to take an enrolment, and records its answer.
 pub(super) async fn offer(
     instances: &Instances,
     kind: RequestKind,
     dormant: &Dormant,
     follower: &DormantPeer,
 ) -> Option<Hibernated> {
-    let Some(ticket) = follower.contact.issue().await else {
+    let Some(enrolment) = follower.contact.issue().await else {
         return Some(Hibernated::Differs);
     };
     let sent = Instant::now();
     let asked = Hibernate {
-        ticket: ticket.id(),
+        enrolment: enrolment.id(),
         leader: dormant.leader,
         last: dormant.last,
     };
@@ -90,7 +90,7 @@ pub(super) async fn offer(
     let reply = instances.ask(to, kind, asked.encode(), timeout).await;
     let answer = Hibernated::decode(&reply.ok()?.head)?;
     match answer {
-        Hibernated::HoldsTicket => follower.record_match(dormant.last, sent, Some(ticket)),
+        Hibernated::HoldsEnrolment => follower.record_match(dormant.last, sent, Some(enrolment)),
         Hibernated::NotYet => follower.record_match(dormant.last, sent, None),
         Hibernated::Differs => {}
     }
