@@ -8,7 +8,9 @@ use workers::WorkerError;
 use crate::error::{RegistryResult, no_version};
 use crate::lookup::FoundVersion;
 use crate::records::StoredSchema;
-use crate::settings::CompatibilityLevel::{self, *};
+use crate::settings::CompatibilityLevel::{
+    self, Backward, BackwardTransitive, Forward, ForwardTransitive, Full, FullTransitive,
+};
 use crate::{CatalogState, SchemaDraft, SchemaRegistry, of_worker};
 
 /// The versions of a subject that a draft is compared with.
@@ -26,7 +28,7 @@ impl CatalogState {
     /// The versions that a new one must be compatible with, latest first.
     pub(crate) fn binding_versions(&self, subject: &str) -> Vec<FoundVersion> {
         let count = match self.level_of(subject) {
-            None => 0,
+            CompatibilityLevel::None => 0,
             Backward | Forward | Full => 1,
             BackwardTransitive | ForwardTransitive | FullTransitive => usize::MAX,
         };
@@ -42,7 +44,7 @@ impl CompatibilityLevel {
             Forward => Backward,
             BackwardTransitive => ForwardTransitive,
             ForwardTransitive => BackwardTransitive,
-            None | Full | FullTransitive => self,
+            CompatibilityLevel::None | Full | FullTransitive => self,
         }
     }
 }
@@ -57,7 +59,7 @@ impl SchemaRegistry {
         mut draft: SchemaDraft,
         compared: ComparedVersions,
     ) -> RegistryResult<Vec<String>> {
-        draft.id = Option::None;
+        draft.id = None;
         self.complete(caller, subject, &mut draft).await?;
         let (versions, level) = {
             let state = self.catalog.state();
@@ -86,7 +88,7 @@ impl SchemaRegistry {
         level: CompatibilityLevel,
     ) -> RegistryResult<Vec<String>> {
         let directions: &[bool] = match level {
-            None => &[],
+            CompatibilityLevel::None => &[],
             Backward | BackwardTransitive => &[true],
             Forward | ForwardTransitive => &[false],
             Full | FullTransitive => &[true, false],
