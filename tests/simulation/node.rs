@@ -419,7 +419,7 @@ impl Node {
             loop {
                 // Repeating the request is harmless.
                 let (settings, others) = (opener.settings.clone(), others.clone());
-                replication.readmit_log_group(topic(), PARTITION, settings, others, (since, 0));
+                replication.readmit_log_group(topic(), PARTITION, settings, others, since, 0);
                 sleep(Duration::from_millis(100)).await;
                 let opened = opener.open(replication.clone(), directory.clone(), start.clone());
                 match opened.await {

@@ -67,7 +67,7 @@ pub(crate) fn start(
         disk: directory.disk_id(),
         start_counter: directory.start_counter(),
         epoch: directory.epoch(),
-        standing: promises::standing(directory.bond()),
+        status: promises::status(directory.bond()),
         initial_brokers: settings.initial_brokers,
         advertised_peer: advertised_peer.to_string(),
         advertised_grpc: advertised_grpc.to_string(),

@@ -139,7 +139,7 @@ async fn run(broker: Arc<Broker>, number: usize) {
                 groups::GroupsMachine::only_deletes,
                 groups::GroupsMachine::deletes,
             );
-            group.mark_busy();
+            group.set_busy();
             coordinator.slot.set(group.clone());
             coordinator::run(broker.clone(), group, asked).await;
         }

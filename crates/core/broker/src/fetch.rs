@@ -14,7 +14,7 @@ pub(crate) use budget::FetchBudget;
 pub use covering::CoveringBatches;
 pub use followed::FollowedPartitions;
 pub(crate) use read::read_error;
-pub use wait::PartitionReader;
+pub use wait::{FollowedOutput, PartitionReader};
 
 use std::time::Duration;
 

@@ -11,6 +11,7 @@ use crate::Broker;
 use crate::cluster::leaders;
 use crate::cluster_gossip::LeaderView;
 
+pub use space::BrokerHeadroom;
 pub(crate) use space::{ClusterSpace, PLENTY_BYTES};
 
 /// How often leaderships are published.
@@ -75,7 +76,9 @@ fn leaderships(broker: &Broker) -> OwnLeaderships {
     let mut are_in_sync = true;
     for topic in broker.partitions.topics().values() {
         for (index, slot) in (0..).zip(&topic.slots) {
-            let Some(partition) = slot.open().filter(|one| one.group.leader().0 == Some(here))
+            let Some(partition) = slot
+                .open()
+                .filter(|one| one.group.leader().leader == Some(here))
             else {
                 continue;
             };

@@ -3,7 +3,7 @@
 
 use boxed::boxed;
 use model::{BrokerId, GroupId, PartitionIndex, Term, TopicName};
-use replication::TermEnd;
+use replication::{KnownLeader, TermEnd};
 
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
@@ -35,7 +35,7 @@ impl Broker {
     pub fn own_leadership(&self, own: &LocalPartition) -> Option<(BrokerId, Term)> {
         let group = &own.group;
         let leads = group.serves() && group.is_confirmed();
-        leads.then(|| (self.settings.identity.broker, group.leader().1))
+        leads.then(|| (self.settings.identity.broker, group.leader().term))
     }
 
     fn newest_leader(
@@ -55,13 +55,17 @@ impl Broker {
         };
         let own = own.map(|own| own.group.leader());
         let gossiped = self.gossip.leader(group);
-        let gossiped = gossiped.map(|gossiped| (Some(gossiped.leader), gossiped.term));
+        let gossiped = gossiped.map(|gossiped| KnownLeader {
+            leader: Some(gossiped.leader),
+            term: gossiped.term,
+        });
         // A term has one leader, so the local replica is as reliable as gossip. Gossip from an older term is stale.
-        let (leader, term) = match (own, gossiped) {
-            (Some((own_leader, own_term)), Some((leader, term)))
-                if term > own_term || (term == own_term && own_leader.is_none()) =>
+        let KnownLeader { leader, term } = match (own, gossiped) {
+            (Some(own), Some(gossiped))
+                if gossiped.term > own.term
+                    || (gossiped.term == own.term && own.leader.is_none()) =>
             {
-                (leader, term)
+                gossiped
             }
             (own, gossiped) => own.or(gossiped)?,
         };
@@ -94,6 +98,9 @@ impl Broker {
 /// another term, knows no leader yet, or has stopped.
 pub(crate) fn hears_leader(local: &LocalPartition, term: Term) -> bool {
     let group = &local.group;
-    let (leader, known) = group.leader();
-    leader.is_none() || known != term || group.stopped().is_some() || group.hears_leader()
+    let known = group.leader();
+    known.leader.is_none()
+        || known.term != term
+        || group.stopped().is_some()
+        || group.hears_leader()
 }

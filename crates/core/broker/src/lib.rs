@@ -75,27 +75,30 @@ pub use error::{
     TransferLeadershipError,
 };
 pub use fetch::{
-    CoveringBatches, FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedPartitions,
-    PartitionFetch, PartitionReader,
+    CoveringBatches, FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedOutput,
+    FollowedPartitions, PartitionFetch, PartitionReader,
 };
+pub use gossip::BrokerHeadroom;
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
     Committer, DeleteOffsets, DeletedOffsets, FetchOffsets, GroupDetails, GroupHeartbeat,
     GroupOverview, GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup,
     JoinGroup, JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
     MemberSettings, NamedPartition, NewOffset, OffsetAndMetadata, PatternError, RequestProgress,
-    SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, SyncClassicGroup, TopicSubscription,
+    SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, StableOffsets, SyncClassicGroup,
+    TopicSubscription,
 };
-pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
+pub use list_offsets::{FoundOffset, GapEnd, OffsetAt, OffsetQuery};
 pub use partitions::{LocalPartition, Located};
 pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
-    TransactionTicket,
+    TransactionVerdict,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{
-    AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
-    PasswordLogin, SaslExchange, SaslStep, SecuritySettings, TokenLogin, with_busy_time,
+    AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins,
+    ListedQuota, ListedToken, LoginError, PasswordLogin, SaslExchange, SaslStep, SecurityFindings,
+    SecuritySettings, TokenLogin, with_busy_time,
 };
 pub use services::{
     AppendTerms, BatchValidator, LeaveHook, LogAddress, LogBound, LogCallError, LogExcerpt,
@@ -110,5 +113,5 @@ pub use stats::{
 pub use throttles::Throttle;
 pub use topics::{
     BROKERS_WAIT_MAX, ConfigListEdit, CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails,
-    TopicCreation, TopicDetails, TopicListing, TopicLookup, TopicPlanner,
+    TopicCreation, TopicDefaults, TopicDetails, TopicListing, TopicLookup, TopicPlanner,
 };

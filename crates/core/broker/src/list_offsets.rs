@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use model::{Isolation, Offset, PartitionIndex, Term, Timestamp, TopicName};
 
 pub(crate) use known_gaps::KnownGaps;
+pub use record_from::GapEnd;
 
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
@@ -100,12 +101,15 @@ impl Broker {
         match at {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),
-            OffsetAt::RecordFrom(wanted) => match partition.pass_gap(self, isolation, wanted).await
+            OffsetAt::RecordFrom(wanted) => match partition.skip_gap(self, isolation, wanted).await
             {
-                Ok((reached, None)) if wanted < reached && reached < latest => {
+                Ok(GapEnd {
+                    offset: reached,
+                    header: None,
+                }) if wanted < reached && reached < latest => {
                     Err(ListOffsetsError::Unfinished { reached })
                 }
-                Ok((offset, header)) => Ok(header.map(|header| FoundOffset {
+                Ok(GapEnd { offset, header }) => Ok(header.map(|header| FoundOffset {
                     offset,
                     timestamp: Some(header.base_timestamp()),
                     leader_epoch: None,

@@ -31,12 +31,12 @@ pub struct Destination<'a> {
     /// If set, the batch is appended only if its first record gets this offset.
     pub offset: Option<Offset>,
     /// The coordinator's verdict, which a transactional batch must have.
-    pub transaction: Option<&'a TransactionTicket>,
+    pub transaction: Option<&'a TransactionVerdict>,
 }
 
 /// The coordinator's verdict on a transactional batch. The terms have no transaction number if the transaction is
 /// already open in the partition.
-pub type TransactionTicket = Result<TransactionTerms, TransactionError>;
+pub type TransactionVerdict = Result<TransactionTerms, TransactionError>;
 
 /// The result of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]

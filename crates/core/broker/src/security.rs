@@ -61,8 +61,10 @@ pub use caller::Caller;
 pub use change::{AccessChangeError, AccessChanged};
 pub use denied::AccessDenied;
 pub use header::HeaderLogins;
+pub use lists::{ListedQuota, ListedToken};
 pub use login_error::LoginError;
 pub use origin::ClientOrigin;
+pub use report::SecurityFindings;
 pub use sasl::{SaslExchange, SaslStep};
 pub use session_token::{PasswordLogin, TokenLogin};
 

@@ -20,6 +20,7 @@ use crate::{At, PartitionError};
 
 pub use accept_loss::LossAcceptance;
 pub use create::{BROKERS_WAIT_MAX, TopicPlanner};
+pub use describe::TopicDefaults;
 pub(crate) use placing::PendingPlacements;
 pub use update::ConfigListEdit;
 

@@ -63,6 +63,7 @@ pub use offsets::{COMMIT_METADATA_BYTES_MAX, OFFSETS_MEMORY_DEFAULT, OffsetAndMe
 pub use partition_id::PartitionId;
 pub use pending_offsets::{
     CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, PENDING_COMMIT_TIME_MAX,
+    StableOffsets,
 };
 pub use positions::{CommitPosition, DeletedOffsets, GroupPositions};
 pub use request::{CoordinatorRequest, DecisionContext};

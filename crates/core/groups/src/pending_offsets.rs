@@ -231,8 +231,17 @@ impl CoordinatorRequest for EndPendingOffsets {
 #[derive(Clone, Debug)]
 pub struct FetchStableOffsets(pub FetchOffsets);
 
+/// The answer to [`FetchStableOffsets`]. Brokers send it to each other, so the order of the fields is a wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StableOffsets {
+    /// The committed offsets of the requested partitions.
+    pub committed: Vec<CommittedOffset>,
+    /// All of the group's partitions whose offsets a transaction may still change.
+    pub pending: BTreeSet<NamedPartition>,
+}
+
 impl CoordinatorRequest for FetchStableOffsets {
-    type Answer = (Vec<CommittedOffset>, BTreeSet<NamedPartition>);
+    type Answer = StableOffsets;
     const IS_READ: bool = true;
 
     fn group(&self) -> &GroupName {
@@ -241,9 +250,12 @@ impl CoordinatorRequest for FetchStableOffsets {
 
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let unstable = context.round.state.unstable(&self.0.group);
-        let unstable = unstable
+        let pending = unstable
             .filter_map(|of| context.round.named_partition(of))
             .collect();
-        Ok(self.0.decide(context)?.map(|offsets| (offsets, unstable)))
+        Ok(self
+            .0
+            .decide(context)?
+            .map(|committed| StableOffsets { committed, pending }))
     }
 }

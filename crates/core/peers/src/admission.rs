@@ -73,7 +73,7 @@ impl PeerContext {
     /// the running broker would be evicted.
     pub(crate) fn check_id_unused(&self, peer: &Hello) -> Result<(), String> {
         let broker = peer.broker;
-        if peer.standing.member().is_some() {
+        if peer.status.member().is_some() {
             return Ok(());
         }
         if self.duplicates.is_known(broker, peer.disk) {
@@ -87,7 +87,7 @@ impl PeerContext {
         match self.roster.hello_of(broker) {
             Some(known)
                 if self.is_connected(broker)
-                    && known.standing.member().is_some()
+                    && known.status.member().is_some()
                     && known.disk != peer.disk =>
             {
                 let limits = &self.settings.limits;

@@ -39,7 +39,7 @@ pub struct BootstrapIdentity {
     /// The number of initial brokers.
     pub initial_brokers: u32,
     /// The persisted membership status.
-    pub standing: MembershipStatus,
+    pub status: MembershipStatus,
     /// The cluster id to use if this broker founds a cluster.
     pub fresh: ClusterId,
     /// The start counter, higher than that of any earlier process. Answers to earlier processes do not count.
@@ -50,7 +50,7 @@ pub struct BootstrapIdentity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerView {
     /// The peer's persisted membership status.
-    pub standing: MembershipStatus,
+    pub status: MembershipStatus,
     /// The number of initial brokers in the peer's settings.
     pub initial_brokers: u32,
     /// The newest ballot that the peer has answered.
@@ -141,8 +141,8 @@ impl ClusterBootstrap {
     }
 
     /// The persisted membership status.
-    pub fn standing(&self) -> MembershipStatus {
-        self.me.standing
+    pub fn status(&self) -> MembershipStatus {
+        self.me.status
     }
 
     /// Processes an event and returns the actions to perform.
@@ -178,7 +178,7 @@ impl ClusterBootstrap {
             && self.is_initial(self.me.broker)
             && promise.initial_brokers == self.me.initial_brokers
             && self.members().next().is_none();
-        if may_promise && self.me.standing == MembershipStatus::Empty {
+        if may_promise && self.me.status == MembershipStatus::Empty {
             self.persist(MembershipStatus::Promised(promise), actions);
         }
         // The answer is the current status, whether or not this broker promised.
@@ -207,7 +207,7 @@ impl ClusterBootstrap {
         if self.done {
             return;
         }
-        match self.me.standing {
+        match self.me.status {
             MembershipStatus::Member(membership) => {
                 self.done = true;
                 actions.push(BootstrapAction::Done(membership));
@@ -226,7 +226,7 @@ impl ClusterBootstrap {
         }
         let initial_brokers = self.me.initial_brokers;
         let is_empty = |view: &PeerView| {
-            view.standing == MembershipStatus::Empty && view.initial_brokers == initial_brokers
+            view.status == MembershipStatus::Empty && view.initial_brokers == initial_brokers
         };
         if self.others().all(|(_, view)| view.is_some_and(is_empty)) {
             let promise = Promise {
@@ -265,8 +265,7 @@ impl ClusterBootstrap {
         loop {
             let ballot = self.current_ballot();
             let has_promised = |view: &PeerView| {
-                view.standing == MembershipStatus::Promised(promise)
-                    && view.answered == Some(ballot)
+                view.status == MembershipStatus::Promised(promise) && view.answered == Some(ballot)
             };
             let missing: Vec<_> = self
                 .others()
@@ -312,9 +311,9 @@ impl ClusterBootstrap {
         actions.push(BootstrapAction::RequestReplicaId { through, cluster });
     }
 
-    fn persist(&mut self, standing: MembershipStatus, actions: &mut Vec<BootstrapAction>) {
-        self.me.standing = standing;
-        actions.push(BootstrapAction::Persist(standing));
+    fn persist(&mut self, status: MembershipStatus, actions: &mut Vec<BootstrapAction>) {
+        self.me.status = status;
+        actions.push(BootstrapAction::Persist(status));
         actions.push(BootstrapAction::Broadcast);
     }
 
@@ -353,9 +352,7 @@ impl ClusterBootstrap {
     /// The peers that are members of a cluster.
     fn members(&self) -> impl Iterator<Item = (BrokerId, ClusterId)> {
         let member = |(broker, view): (&BrokerId, &PeerView)| {
-            view.standing
-                .member()
-                .map(|member| (*broker, member.cluster))
+            view.status.member().map(|member| (*broker, member.cluster))
         };
         self.peers.iter().filter_map(member)
     }

@@ -31,7 +31,7 @@ pub struct Hello {
     /// disk.
     pub epoch: DiskEpoch,
     /// The membership status.
-    pub standing: MembershipStatus,
+    pub status: MembershipStatus,
     /// The configured number of initial brokers.
     pub initial_brokers: u32,
     /// The `host:port` at which other brokers reach this broker.
@@ -51,7 +51,7 @@ pub trait PeerPolicy: Send + Sync + 'static {
 }
 
 impl Hello {
-    pub(crate) fn of(settings: &PeerSettings, standing: MembershipStatus) -> Self {
+    pub(crate) fn of(settings: &PeerSettings, status: MembershipStatus) -> Self {
         Self {
             protocol: PROTOCOL,
             peer_format: PEER_FORMAT,
@@ -61,7 +61,7 @@ impl Hello {
             disk: settings.disk,
             start_counter: settings.start_counter,
             epoch: settings.epoch,
-            standing,
+            status,
             initial_brokers: settings.initial_brokers,
             advertised_peer: settings.advertised_peer.clone(),
             advertised_grpc: settings.advertised_grpc.clone(),
@@ -105,7 +105,7 @@ impl Hello {
                 self.disk
             ));
         }
-        if let (Some(ours), Some(theirs)) = (self.standing.member(), peer.standing.member()) {
+        if let (Some(ours), Some(theirs)) = (self.status.member(), peer.status.member()) {
             if ours.cluster != theirs.cluster {
                 return Err(format!(
                     "{a} is a member of cluster {}, {b} of cluster {}; correct the peer addresses, or empty the data \
@@ -146,7 +146,7 @@ mod tests {
             disk: DiskId::from_bytes([broker as u8; 16]),
             start_counter: 1,
             epoch: DiskEpoch::default(),
-            standing: MembershipStatus::Empty,
+            status: MembershipStatus::Empty,
             initial_brokers: 3,
             advertised_peer: format!("host-{broker}:7701"),
             advertised_grpc: String::new(),
@@ -156,7 +156,7 @@ mod tests {
 
     fn member(broker: u32, cluster: u8, replica: u64) -> Hello {
         Hello {
-            standing: MembershipStatus::Member(ClusterMembership {
+            status: MembershipStatus::Member(ClusterMembership {
                 cluster: ClusterId::from_bytes([cluster; 16]),
                 replica: ReplicaId::new(replica),
                 initial_brokers: None,

@@ -34,6 +34,15 @@ pub struct ReportedLeadership {
     pub disconnected_for: Option<Duration>,
 }
 
+/// A broker's load as the table knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReportedLoad {
+    /// The last load that the broker reported.
+    pub load: GossipedLoad,
+    /// How long the broker has been disconnected, if it is.
+    pub disconnected_for: Option<Duration>,
+}
+
 /// A broker's self-reported load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GossipedLoad {
@@ -184,13 +193,12 @@ impl LeaderTable {
     }
 
     /// A broker's load and, if it is disconnected, for how long.
-    pub fn load_of(&self, broker: BrokerId) -> Option<(GossipedLoad, Option<Duration>)> {
+    pub fn load_of(&self, broker: BrokerId) -> Option<ReportedLoad> {
         let state = self.state.lock();
-        let numbers = *state.numbers.get(&broker)?;
-        Some((
-            numbers,
-            state.disconnected_since.get(&broker).map(Instant::elapsed),
-        ))
+        Some(ReportedLoad {
+            load: *state.numbers.get(&broker)?,
+            disconnected_for: state.disconnected_since.get(&broker).map(Instant::elapsed),
+        })
     }
 
     /// Subscribes to a counter of changes.

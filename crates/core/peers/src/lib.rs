@@ -52,7 +52,9 @@ pub use call_error::PeerCallError;
 pub use forming::{FormError, JoinCodec, announce, form};
 pub use hello::{Hello, PEER_FORMAT, PeerPolicy};
 pub use inboxes::Inboxes;
-pub use leader_table::{GossipedLoad, GroupLeadership, LeaderTable, ReportedLeadership};
+pub use leader_table::{
+    GossipedLoad, GroupLeadership, LeaderTable, ReportedLeadership, ReportedLoad,
+};
 pub use membership::{ClusterMembership, MembershipStatus, Promise, PromiseStore};
 pub use network::PeerNetwork;
 pub use no_peers::NoPeers;

@@ -253,7 +253,7 @@ impl PeerLink {
         tracing::info!(broker = %self.broker, at = hello.advertised_peer, tls = is_encrypted, "connected");
         // The membership status may have changed since the `Hello` was written.
         self.outbox.send_control(PeerFrame::Standing {
-            standing: shared.me().standing,
+            status: shared.me().status,
             ballot: None,
         });
         let mut gossip = shared.leaders.watch();

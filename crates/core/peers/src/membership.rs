@@ -86,5 +86,5 @@ pub trait PromiseStore: Send {
 
     /// Stores a status and blocks until it is durable: a promise lost in a power cut could split the cluster in two.
     /// After an error, the status may or may not be durable.
-    fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()>;
+    fn keep(&mut self, status: &MembershipStatus) -> io::Result<()>;
 }

@@ -111,7 +111,7 @@ impl PeerNetwork {
         listener: Option<TcpListener>,
         cores: &[Handle],
     ) -> io::Result<Arc<Self>> {
-        let me = Hello::of(&settings, settings.standing);
+        let me = Hello::of(&settings, settings.status);
         let shared = Arc::new(PeerContext {
             leaders: Arc::new(LeaderTable::new(settings.broker)),
             settings,
@@ -219,7 +219,7 @@ impl PeerNetwork {
 
     pub(crate) fn replica_of(&self, broker: BrokerId) -> Option<ReplicaId> {
         let hello = self.shared.roster.hello_of(broker)?;
-        Some(hello.standing.member()?.replica)
+        Some(hello.status.member()?.replica)
     }
 
     /// The source of the events that feed the bootstrap state machine.
@@ -229,8 +229,8 @@ impl PeerNetwork {
     }
 
     /// Sets and broadcasts this broker's membership status, which must already be durable.
-    pub(crate) fn broadcast_status(&self, standing: MembershipStatus) {
-        self.shared.me.lock().standing = standing;
+    pub(crate) fn broadcast_status(&self, status: MembershipStatus) {
+        self.shared.me.lock().status = status;
         self.rebroadcast_status();
         for link in self.shared.links.read().by_broker.values() {
             // The peer may have refused this broker's previous status.
@@ -242,10 +242,10 @@ impl PeerNetwork {
     /// Broadcasts the status again, because peers may since have met another process with this broker's id and mistaken
     /// it for this one.
     pub(crate) fn rebroadcast_status(&self) {
-        let standing = self.shared.standing();
+        let status = self.shared.status();
         for link in self.shared.links.read().by_broker.values() {
             link.outbox.send_control(PeerFrame::Standing {
-                standing,
+                status,
                 ballot: None,
             });
         }
@@ -278,8 +278,8 @@ impl PeerContext {
         me
     }
 
-    pub(crate) fn standing(&self) -> MembershipStatus {
-        self.me.lock().standing
+    pub(crate) fn status(&self) -> MembershipStatus {
+        self.me.lock().status
     }
 
     /// Logs a refusal, unless the last one logged for this broker had the same reason.
@@ -306,7 +306,7 @@ impl PeerContext {
         self.admit(peer)?;
         let policy = self.policy.read().clone();
         match policy {
-            Some(policy) if peer.standing.member().is_some() => policy.judge(peer),
+            Some(policy) if peer.status.member().is_some() => policy.judge(peer),
             Some(_) | None => Ok(()),
         }
     }
@@ -335,9 +335,9 @@ impl PeerContext {
 
     /// Answers a promise request.
     pub(crate) fn answer(&self, to: BrokerId, ballot: PromiseBallot) {
-        let standing = self.standing();
+        let status = self.status();
         let ballot = Some(ballot);
-        self.send_control(to, PeerFrame::Standing { standing, ballot });
+        self.send_control(to, PeerFrame::Standing { status, ballot });
     }
 
     /// Whether all expected initial brokers and all other known brokers are connected.
@@ -413,7 +413,7 @@ impl PeerContext {
     fn update_replica_index(&self, link: &Arc<PeerLink>) {
         let mut links = self.links.write();
         let hello = self.roster.hello_of(link.broker);
-        let replica = hello.and_then(|hello| Some(hello.standing.member()?.replica));
+        let replica = hello.and_then(|hello| Some(hello.status.member()?.replica));
         let old = std::mem::replace(&mut *link.replica.lock(), replica);
         if old == replica {
             return;

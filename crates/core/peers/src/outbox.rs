@@ -312,8 +312,8 @@ mod tests {
                     number,
                 }),
             ] {
-                let standing = MembershipStatus::Empty;
-                outbox.send_control(PeerFrame::Standing { standing, ballot });
+                let status = MembershipStatus::Empty;
+                outbox.send_control(PeerFrame::Standing { status, ballot });
             }
         }
         let state = outbox.state.lock();

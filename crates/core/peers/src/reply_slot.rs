@@ -37,7 +37,7 @@ impl ReplySlot {
     }
 
     /// Replies with `Ok`, or refuses with `Err`.
-    pub fn settle(self, answer: Result<PeerReply, String>) {
+    pub fn respond(self, answer: Result<PeerReply, String>) {
         match answer {
             Ok(reply) => self.answer(reply),
             Err(reason) => self.refuse(reason),

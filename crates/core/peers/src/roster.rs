@@ -158,8 +158,8 @@ impl Peer {
         if !self.hello.is_same_process(&hello) {
             self.answered = None;
             self.asked = None;
-        } else if hello.standing.precedes(&self.hello.standing) {
-            hello.standing = self.hello.standing;
+        } else if hello.status.precedes(&self.hello.status) {
+            hello.status = self.hello.status;
         }
         self.hello = hello;
     }
@@ -176,7 +176,7 @@ impl RosterState {
                 self.changed.pop_front();
             }
             let view = PeerView {
-                standing: peer.hello.standing,
+                status: peer.hello.status,
                 initial_brokers: peer.hello.initial_brokers,
                 answered: peer.answered,
             };

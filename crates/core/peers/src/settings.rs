@@ -23,7 +23,7 @@ pub struct PeerSettings {
     /// Identifies this start among the disk's starts that the cluster has registered.
     pub epoch: DiskEpoch,
     /// The membership status stored in the directory.
-    pub standing: MembershipStatus,
+    pub status: MembershipStatus,
     /// Brokers `0..initial_brokers` form the cluster.
     pub initial_brokers: u32,
     /// `host:port` where other brokers reach this one.

@@ -33,7 +33,7 @@ pub(crate) enum PeerFrame {
     Heartbeats(Vec<(u64, PeerRequest)>),
     HeartbeatReplies(Vec<(u64, WireOutcome)>),
     Standing {
-        standing: MembershipStatus,
+        status: MembershipStatus,
         ballot: Option<PromiseBallot>,
     },
     PromiseAsked {

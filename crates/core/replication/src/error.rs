@@ -254,7 +254,7 @@ mod tests {
             byte: 7,
             reason: "a wrong checksum".to_owned(),
             first_missing: LogIndex::ZERO,
-            noted_end: LogIndex::new(1),
+            recorded_end: LogIndex::new(1),
         };
         assert!(!OpenGroupError::from(damaged).is_transient());
         let checkpoint = CheckpointError::Damaged {

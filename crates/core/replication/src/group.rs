@@ -40,7 +40,7 @@ use crate::raft::responder::{AckResponder, Proposer, WriteOutcome};
 use crate::raft::shared::{DirectoryLimits, GroupShared};
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
-use crate::status::GroupStatus;
+use crate::status::{GroupStatus, KnownLeader};
 
 pub(crate) use propose::{COMMAND_ENTRY_BYTES, apply_result, command_result};
 
@@ -272,9 +272,12 @@ impl RaftGroup {
     }
 
     /// The last known leader and term.
-    pub(crate) fn leader(&self) -> (Option<ReplicaId>, Term) {
+    pub(crate) fn leader(&self) -> KnownLeader {
         let leadership = self.leadership.borrow();
-        (leadership.leader, term_of(&leadership))
+        KnownLeader {
+            leader: leadership.leader,
+            term: term_of(&leadership),
+        }
     }
 
     /// See [`GroupStatus::serves`].

@@ -174,7 +174,7 @@ impl Worker {
             RequestKind::Hibernate | RequestKind::Rest => {
                 let answer = follower::answer(&group.instances, &mut self.appends, from, &request);
                 let answer = Box::pin(answer).await;
-                reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
+                reply.respond(answer.map(|answer| PeerReply::of_head(answer.encode())));
             }
             RequestKind::AppliedIndex => {
                 // A new or a deposed leader may lack acknowledged commands.
@@ -186,7 +186,7 @@ impl Worker {
             }
             RequestKind::WatchCommits => {
                 let reads = &group.shared.links.follower_reads;
-                let (_, term) = group.leader();
+                let term = group.leader().term;
                 reads.add_watcher(from, term.get());
                 reply.answer(PeerReply::default());
             }
@@ -196,7 +196,7 @@ impl Worker {
             }
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(async move {
-                    reply.settle(others::vote(&group, from, request).await);
+                    reply.respond(others::vote(&group, from, request).await);
                     drop(counted);
                 });
             }
@@ -207,7 +207,7 @@ impl Worker {
             RequestKind::Snapshot => match self.parts.take(from, &request) {
                 Ok(Some((head, bytes))) => {
                     process::spawn(async move {
-                        reply.settle(others::snapshot(&group, from, head, bytes).await);
+                        reply.respond(others::snapshot(&group, from, head, bytes).await);
                     });
                 }
                 Ok(None) => reply.answer(PeerReply::of_head(Bytes::new())),
@@ -215,7 +215,7 @@ impl Worker {
             },
             RequestKind::TransferLeader => {
                 process::spawn(async move {
-                    reply.settle(others::transfer(&group, from, request).await);
+                    reply.respond(others::transfer(&group, from, request).await);
                 });
             }
             RequestKind::ReadEntries => {

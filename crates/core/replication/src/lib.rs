@@ -66,12 +66,12 @@ pub use service::{
 };
 pub use settings::ReplicationSettings;
 pub use state_group::{StateGroup, StateMachine};
-pub use status::{GroupEnds, GroupStatus};
+pub use status::{GroupEnds, GroupStatus, KnownLeader};
 
 // Types in this crate's interface, re-exported so that callers need not depend on `segment-log`.
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
-    FetchedBatches, FilePart, JournalMark, Log, LogSettings, NoSpace, OpenLogError, REPAIR_ADVICE,
-    ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SettleError, SettledEnd, SettledEntry,
-    SettledFiles, SettledWriter, SyncFailed, TermEnd, planted,
+    FetchedBatches, FilePart, JournalGeneration, Log, LogSettings, NoSpace, OpenLogError,
+    REPAIR_ADVICE, ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SettleError,
+    SettledEnd, SettledEntry, SettledFiles, SettledWriter, SyncFailed, TermEnd, planted,
 };

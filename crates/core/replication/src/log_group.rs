@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 
 use boxed::boxed;
 use model::batch::{Batch, BatchHeader, ProducerStamp};
-use model::{Isolation, Offset, ReplicaId, SpacePriority, Term, Timestamp};
+use model::{Isolation, Offset, SpacePriority, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, SegmentInfo};
 use tokio::runtime::Handle;
@@ -25,7 +25,7 @@ use crate::group_handle::GroupHandle;
 use crate::producers::TooManyProducers;
 use crate::raft::proposal::{AppendConditions, ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
-use crate::status::GroupEnds;
+use crate::status::{GroupEnds, KnownLeader};
 
 pub use cleaning::CleanerReport;
 pub(crate) use cleaning::LocalCleaning;
@@ -179,7 +179,7 @@ impl LogGroup {
     }
 
     /// The last known leader and term.
-    pub fn leader(&self) -> (Option<ReplicaId>, Term) {
+    pub fn leader(&self) -> KnownLeader {
         self.group.leader()
     }
 

@@ -112,7 +112,8 @@ impl StoredGroupState {
 
     /// A partition without producers or an attached machine.
     pub fn of_empty_partition(
-        (last, end_offset): (LogId, Offset),
+        last: LogId,
+        end_offset: Offset,
         log_start: Offset,
         sole: ReplicaId,
     ) -> Self {

@@ -278,7 +278,8 @@ impl Replication {
         partition: PartitionIndex,
         settings: LogSettings,
         others: OtherReplicas,
-        (since, accepted): (u64, u64),
+        since: u64,
+        accepted: u64,
     ) {
         let recovering = self.recovering_log(topic, partition, settings, others);
         self.readmit_group(recovering, DoubtTask::new(since, accepted));

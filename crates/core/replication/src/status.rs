@@ -4,6 +4,15 @@ use std::sync::Arc;
 
 use model::{Isolation, Offset, ReplicaId, Term};
 
+/// The last leader and term that a replica knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KnownLeader {
+    /// `None` while the replica knows no leader of the term.
+    pub leader: Option<ReplicaId>,
+    /// The term.
+    pub term: Term,
+}
+
 /// A log group's ends as clients may see them; they never go back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupEnds {

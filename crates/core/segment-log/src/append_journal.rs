@@ -75,7 +75,7 @@ pub(crate) struct JournaledWrite<'a> {
 
 /// Identifies the journal files that had been created at some moment, so that a caller can wait until they are deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct JournalMark(u64);
+pub struct JournalGeneration(u64);
 
 pub(crate) struct AppendJournal {
     pub(crate) settings: AppendJournalSettings,
@@ -86,7 +86,7 @@ pub(crate) struct AppendJournal {
     /// Held while writing batches back, deleting files or invalidating records. Taken before `files`.
     freeing: Mutex<()>,
     /// Covers the journal files that may still hold batches of a removed log.
-    of_removed: Mutex<Option<JournalMark>>,
+    of_removed: Mutex<Option<JournalGeneration>>,
 }
 
 impl AppendJournal {
@@ -213,13 +213,16 @@ impl AppendJournal {
         Ok(self.invalidate(log)?)
     }
 
-    pub(crate) fn mark(&self) -> JournalMark {
-        JournalMark(self.files.lock().numbers().end)
+    pub(crate) fn generation(&self) -> JournalGeneration {
+        JournalGeneration(self.files.lock().numbers().end)
     }
 
-    /// Returns whether the files that existed at the mark are deleted. If the newest of them is still being written,
+    /// Returns whether the files of this generation are deleted. If the newest of them is still being written,
     /// starts a new file so that it can be freed.
-    pub(crate) fn free_before(&self, JournalMark(end): JournalMark) -> io::Result<bool> {
+    pub(crate) fn free_before(
+        &self,
+        JournalGeneration(end): JournalGeneration,
+    ) -> io::Result<bool> {
         let mut files = self.files.lock();
         let numbers = files.numbers();
         if numbers.start < end && numbers.end == end && !files.has_full() && !files.is_stopped {
@@ -232,7 +235,7 @@ impl AppendJournal {
     /// Notes that a log was removed. Its invalidated batches stay in the existing journal files until those are freed.
     pub(crate) fn note_removal(&self) {
         let mut of_removed = self.of_removed.lock();
-        *of_removed = Some(self.mark());
+        *of_removed = Some(self.generation());
     }
 
     /// Whether a log was removed and [`AppendJournal::free_removed`] has not returned true since.
@@ -242,12 +245,12 @@ impl AppendJournal {
 
     /// Like [`AppendJournal::free_before`], for the files that may hold batches of removed logs.
     pub(crate) fn free_removed(&self) -> io::Result<bool> {
-        let Some(mark) = *self.of_removed.lock() else {
+        let Some(generation) = *self.of_removed.lock() else {
             return Ok(true);
         };
-        let is_freed = self.free_before(mark)?;
+        let is_freed = self.free_before(generation)?;
         let mut of_removed = self.of_removed.lock();
-        of_removed.take_if(|latest| is_freed && *latest == mark);
+        of_removed.take_if(|latest| is_freed && *latest == generation);
         Ok(of_removed.is_none())
     }
 

@@ -94,7 +94,7 @@ pub enum OpenError {
 #[derive(Debug, Error)]
 pub enum OpenLogError {
     /// Data below the durable end is damaged. Nothing was changed.
-    #[error("{} is damaged at byte {byte}: {reason}; the entries from {first_missing} below {noted_end} were durable and must be copied from a replica; without one, {REPAIR_ADVICE}", file.display())]
+    #[error("{} is damaged at byte {byte}: {reason}; the entries from {first_missing} below {recorded_end} were durable and must be copied from a replica; without one, {REPAIR_ADVICE}", file.display())]
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,
@@ -104,7 +104,7 @@ pub enum OpenLogError {
         /// The first entry that cannot be read.
         first_missing: LogIndex,
         /// End index of the entries known to be durable (exclusive).
-        noted_end: LogIndex,
+        recorded_end: LogIndex,
     },
     #[error("{} is open already", path.display())]
     AlreadyOpen { path: PathBuf },

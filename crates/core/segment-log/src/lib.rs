@@ -43,7 +43,7 @@ mod tail_cache;
 mod term_table;
 mod writable_files;
 
-pub use append_journal::{AppendJournalSettings, JournalMark};
+pub use append_journal::{AppendJournalSettings, JournalGeneration};
 pub use directory::{LogDirectory, LogDirectorySettings};
 pub use dump::{DumpError, DumpedBatch, dump};
 pub use error::{
@@ -64,4 +64,4 @@ pub use settled::{
     WantedPart,
 };
 pub use space::{NoSpace, SpaceReservation};
-pub use term_table::TermEnd;
+pub use term_table::{TermEnd, TermStart};

@@ -44,7 +44,7 @@ use crate::directory::DirectoryContext;
 use crate::error::SyncFailed;
 use crate::fetched::FetchedBatches;
 use crate::journal::JournalError;
-use crate::term_table::TermEnd;
+use crate::term_table::{TermEnd, TermStart};
 use state::LogMemoryState;
 use write::LogWriter;
 
@@ -296,10 +296,8 @@ impl Log {
     }
 
     /// Each term that has entries in the log, with its first index and offset.
-    pub fn terms(&self) -> Vec<(Term, LogIndex, Offset)> {
-        let state = self.inner.state.lock();
-        let starts = state.terms.starts().iter();
-        starts.map(|s| (s.term, s.index, s.offset)).collect()
+    pub fn terms(&self) -> Vec<TermStart> {
+        self.inner.state.lock().terms.starts().to_vec()
     }
 
     /// All segments, ascending. The last one is appended to, unless it is sealed.

@@ -44,7 +44,7 @@ use crate::log::LogSettings;
 use crate::recorded_ends::EndPosition;
 use crate::segment::SparseIndex;
 use crate::start_file::StoredLogStart;
-use crate::term_table::TermTable;
+use crate::term_table::{TermStart, TermTable};
 use survey::SurveyedSegment;
 
 pub use ends::AdoptError;
@@ -218,9 +218,8 @@ impl LogRepair {
     }
 
     /// Each term with its first index and offset.
-    pub fn terms(&self) -> Vec<(Term, LogIndex, Offset)> {
-        let starts = self.terms.starts().iter();
-        starts.map(|s| (s.term, s.index, s.offset)).collect()
+    pub fn terms(&self) -> Vec<TermStart> {
+        self.terms.starts().to_vec()
     }
 
     fn first(&self) -> Option<EndPosition> {

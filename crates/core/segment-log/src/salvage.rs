@@ -36,6 +36,7 @@ use source::SegmentPatches;
 pub use gap::LostEntries;
 pub use log::{LogSalvage, SalvagedEntry};
 pub use rewrite::{DirectoryRewrite, FinishedRewrite, UNFINISHED_FILE};
+pub use settled::SalvagedSettledFiles;
 
 /// Why a directory is not repaired.
 #[allow(missing_docs)]

@@ -25,10 +25,13 @@ const FILE_BYTES_MAX: usize = 64 << 20;
 
 /// A term and where it begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TermStart {
-    pub(crate) term: Term,
-    pub(crate) index: LogIndex,
-    pub(crate) offset: Offset,
+pub struct TermStart {
+    /// The term.
+    pub term: Term,
+    /// The index of the term's first entry.
+    pub index: LogIndex,
+    /// The term's first offset.
+    pub offset: Offset,
 }
 
 /// Where the records of a term end.

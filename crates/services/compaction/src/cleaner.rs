@@ -8,7 +8,8 @@ use broker::{Broker, Located};
 use model::{Offset, PartitionIndex, SpacePriority, TopicId};
 use replication::process::blocking;
 use replication::{
-    CleanerReport, CleaningOrder, CleaningState, JournalMark, LogGroup, SegmentInfo, SettleError,
+    CleanerReport, CleaningOrder, CleaningState, JournalGeneration, LogGroup, SegmentInfo,
+    SettleError,
 };
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -36,7 +37,7 @@ struct PendingWork {
     /// The oldest state that is not reported as complete. Newer ones may keep coming.
     awaited: Option<CleaningState>,
     /// A boundary, and the files of the append journal that may have records below it.
-    journaled: Option<(Offset, JournalMark)>,
+    journaled: Option<(Offset, JournalGeneration)>,
 }
 
 struct Cleaner<'a> {
@@ -275,22 +276,22 @@ async fn has_deleted(
     work: &mut PendingWork,
 ) -> Result<bool, SettleError> {
     let log = group.log().clone();
-    let marked = work.journaled.filter(|(at, _)| *at == boundary);
+    let journaled = work.journaled.filter(|(at, _)| *at == boundary);
     group.purge_settled();
-    let check = blocking(move || match marked {
-        Some((_, mark)) => Ok((
-            mark,
-            log.has_deleted_below(boundary, mark)
+    let check = blocking(move || match journaled {
+        Some((_, generation)) => Ok((
+            generation,
+            log.has_deleted_below(boundary, generation)
                 .map_err(SettleError::at(log.path()))?,
         )),
         None => log
             .sync()
-            .map(|()| (log.journal_mark(), false))
+            .map(|()| (log.journal_generation(), false))
             .map_err(SettleError::from),
     });
-    let (mark, is_deleted) = check
+    let (generation, is_deleted) = check
         .await
         .map_err(|error| SettleError::at(group.log().path())(error.into()))??;
-    work.journaled = Some((boundary, mark));
+    work.journaled = Some((boundary, generation));
     Ok(is_deleted)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::BrokerHeadroom;
 use model::{PartitionIndex, TopicId};
 
 use crate::QueueService;
@@ -79,7 +80,10 @@ impl MemoryWatch {
 impl QueueService {
     /// Why publishers should pause, if this broker or one with a queue log is short of disk space or of memory.
     pub fn queues_blocked(&self) -> Option<String> {
-        let (broker, left) = self.broker.least_headroom(&self.hosts.read());
+        let BrokerHeadroom {
+            broker,
+            bytes: left,
+        } = self.broker.least_headroom(&self.hosts.read());
         match left < PAUSE_HEADROOM_BYTES {
             true => Some(format!(
                 "low on disk: broker {broker} has {left} bytes left for new messages"

@@ -26,8 +26,8 @@ const ATTACHMENTS_MAX: usize = 20_000;
 /// What an operator sees of a consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerDetails {
-    /// The AMQP connection's number, and the channel. `None` over gRPC.
-    pub channel: Option<(u64, u16)>,
+    /// The AMQP channel. `None` over gRPC.
+    pub channel: Option<ConsumerChannel>,
     /// The consumer tag, or the client id.
     pub name: String,
     /// The name of the logged-in user.
@@ -40,6 +40,24 @@ pub struct ConsumerDetails {
     pub acknowledges: bool,
     /// When the consumer started.
     pub since: Timestamp,
+}
+
+/// The AMQP channel of a consumer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConsumerChannel {
+    /// The connection's number.
+    pub connection: u64,
+    /// The channel's number within the connection.
+    pub channel: u16,
+}
+
+/// A queue's consumers at this broker.
+#[derive(Clone, Debug)]
+pub struct LocalConsumers {
+    /// The oldest consumers, each with its load if that is known.
+    pub oldest: Vec<(ConsumerDetails, Option<ConsumerLoad>)>,
+    /// How many consumers the queue has here.
+    pub total: usize,
 }
 
 /// A consumer's session and number in each log of its queue.
@@ -84,14 +102,13 @@ impl QueueService {
         }
     }
 
-    /// Returns the `most` oldest consumers of a queue at this broker, each with its load if that is known, and the
-    /// total number of the queue's consumers here.
+    /// Returns the `most` oldest consumers of a queue at this broker, and counts all of them.
     #[boxed]
     pub async fn local_consumers(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         most: usize,
-    ) -> (Vec<(ConsumerDetails, Option<ConsumerLoad>)>, usize) {
+    ) -> LocalConsumers {
         let mut found = Vec::new();
         let mut by_partition = BTreeMap::<_, Vec<_>>::new();
         let (listed, total): (Vec<_>, _) = {
@@ -146,7 +163,10 @@ impl QueueService {
                     });
             }
         }
-        (found, total)
+        LocalConsumers {
+            oldest: found,
+            total,
+        }
     }
 }
 

@@ -30,19 +30,31 @@ const LOCK_RETRY: Duration = Duration::from_millis(200);
 /// fraction (1/N) of the spare partitions before it counts again.
 const UNCOUNTED_SHARE: usize = 64;
 
+/// The result of a declaration.
+#[derive(Clone, Debug)]
+pub struct QueueDeclared {
+    /// The queue.
+    pub queue: Arc<QueueDefinition>,
+    /// Whether this declaration created the queue.
+    pub is_new: bool,
+}
+
 impl QueueService {
-    /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
+    /// Creates a queue, or checks that the existing one is equivalent.
     #[boxed]
     pub async fn declare_queue(
         self: &Arc<Self>,
         declaration: QueueDeclaration,
-    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
+    ) -> Result<QueueDeclared, QueueError> {
         let mut may_retry = true;
         loop {
             let created = match self.admit(&declaration).boxed().await? {
                 QueueAdmission::Existing(queue) if self.survives(&queue).boxed().await? => {
                     Box::pin(self.spread_topology()).await;
-                    return Ok((queue, false));
+                    return Ok(QueueDeclared {
+                        queue,
+                        is_new: false,
+                    });
                 }
                 QueueAdmission::Existing(_) => continue,
                 QueueAdmission::New(stored, wanted) => self.create(stored, wanted).boxed().await,
@@ -116,7 +128,7 @@ impl QueueService {
         self: &Arc<Self>,
         declaration: QueueDeclaration,
         wanted: WantedStorage,
-    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
+    ) -> Result<QueueDeclared, QueueError> {
         let storage = self.storage_to_declare(wanted).boxed().await?;
         let path = declaration.path.clone();
         let change = TopologyChange::DeclareQueue {
@@ -132,7 +144,10 @@ impl QueueService {
         if queue.settings.unused_after.is_some() || queue.topic().is_some() {
             self.submit_touch(&queue);
         }
-        Ok((queue, outcome.is_changed))
+        Ok(QueueDeclared {
+            queue,
+            is_new: outcome.is_changed,
+        })
     }
 
     /// Restarts the timer of a queue that expires when it is unused.

@@ -30,11 +30,29 @@ const CHUNK_BYTES_MAX: u64 = 2 << 20;
 /// Bounds what the batch's header and the position add to a chunk.
 const CHUNK_OVERHEAD_BYTES: u64 = 2 << 10;
 
+/// Identifies a message in the source stream of an import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SourcePosition {
+    /// The message's offset in the source.
+    pub offset: u64,
+    /// The message's checksum.
+    pub checksum: u32,
+}
+
+/// How far a call of [`QueueService::import_messages`] got.
+#[derive(Debug)]
+pub struct ImportProgress {
+    /// How many leading messages were committed.
+    pub stored: usize,
+    /// The error that stopped the next message, if any.
+    pub outcome: Result<(), QueueError>,
+}
+
 /// The result of one step of the search for an import's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImportPosition {
-    /// The source's messages up to this offset are stored. The second value is the last one's checksum.
-    Found(u64, u32),
+    /// The source's messages up to and including this one are stored.
+    Found(SourcePosition),
     /// Continue the search below this offset.
     Before(Offset),
     /// The stream has no message from the source.
@@ -42,15 +60,14 @@ pub enum ImportPosition {
 }
 
 impl QueueService {
-    /// Stores messages in order. Returns how many were committed, and the error that stopped the next one. If `source`
-    /// is a stream, each message comes with its offset and checksum there.
+    /// Stores messages in order. If `source` is a stream, each message comes with its position there.
     #[boxed]
     pub async fn import_messages(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
-        messages: Vec<(AmqpMessage, Option<(u64, u32)>)>,
+        messages: Vec<(AmqpMessage, Option<SourcePosition>)>,
         source: &str,
-    ) -> (usize, Result<(), QueueError>) {
+    ) -> ImportProgress {
         let mut fitting = Vec::with_capacity(messages.len());
         let rest = self.collect_fitting(queue, &messages, &mut fitting).await;
         let mut stored = 0;
@@ -63,7 +80,9 @@ impl QueueService {
             while stored < fitting.len() {
                 let end = stored + chunk_length(&fitting[stored..], bytes_max);
                 let (_, position) = messages[end - 1];
-                if let Some((offset, checksum)) = position.filter(|_| is_stream(queue)) {
+                if let Some(SourcePosition { offset, checksum }) =
+                    position.filter(|_| is_stream(queue))
+                {
                     fitting[end - 1].headers.push(RecordHeader {
                         key: Bytes::from_static(IMPORT_HEADER),
                         value: Some(format!("{offset} {checksum} {source}").into()),
@@ -80,8 +99,11 @@ impl QueueService {
         let outcome = written.await;
         // A write to a deleted queue counts as stored, but the source must keep these messages.
         match self.topology(|known| known.was_deleted(queue.number)) {
-            true => (0, Err(deleted(queue))),
-            false => (stored, outcome),
+            true => ImportProgress {
+                stored: 0,
+                outcome: Err(deleted(queue)),
+            },
+            false => ImportProgress { stored, outcome },
         }
     }
 
@@ -104,7 +126,7 @@ impl QueueService {
     async fn collect_fitting(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
-        messages: &[(AmqpMessage, Option<(u64, u32)>)],
+        messages: &[(AmqpMessage, Option<SourcePosition>)],
         fitting: &mut Vec<Publication>,
     ) -> Result<(), QueueError> {
         // Only a list has length limits.
@@ -200,5 +222,5 @@ fn position_in(record: &Record, source: &str) -> Option<ImportPosition> {
     let mut parts = str::from_utf8(header.value.as_ref()?).ok()?.splitn(3, ' ');
     let offset = parts.next()?.parse().ok()?;
     let checksum = parts.next()?.parse().ok()?;
-    (parts.next()? == source).then_some(ImportPosition::Found(offset, checksum))
+    (parts.next()? == source).then_some(ImportPosition::Found(SourcePosition { offset, checksum }))
 }

@@ -51,19 +51,23 @@ pub use topology::*;
 pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
 };
-pub use consumers::{ConsumerAttachments, ConsumerDetails, HeldMessages, ListedConsumer};
+pub use consumers::{
+    ConsumerAttachments, ConsumerChannel, ConsumerDetails, HeldMessages, ListedConsumer,
+    LocalConsumers,
+};
 pub use dead_letters::RedriveOutcome;
+pub use declare::QueueDeclared;
 pub use error::QueueError;
-pub use import::ImportPosition;
+pub use import::{ImportPosition, ImportProgress, SourcePosition};
 pub use logs::{DeadLetter, QueueStats, SessionLosses};
 pub use peek::{PeekCursor, PeekedRecord};
-pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
+pub use publish::{MESSAGE_BYTES_MAX, PublishHandle};
 pub use rights::QueueRights;
 pub use service::QueueService;
-pub use settle::{MessageLease, SettleTicket};
+pub use settle::{LeaseSettlement, MessageLease, SettlementFault, SettlementHandle};
 pub use share_groups::{
-    AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, ShareAssignment, SharePartition,
-    share_owner,
+    AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, AssignedTopic, ShareAssignment,
+    SharePartition, share_owner,
 };
 pub use status::QueueStatus;
 pub use stream::{StreamCursor, StreamStart};

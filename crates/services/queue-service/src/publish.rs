@@ -23,14 +23,14 @@ pub(crate) type Queues = Vec<Arc<QueueDefinition>>;
 
 /// A handle on the writes of one message. Dropping it does not cancel them.
 #[derive(Default)]
-pub struct PublishTicket {
+pub struct PublishHandle {
     /// Most messages go to one log, which needs no allocation.
     first: Option<PendingReply>,
     others: Vec<PendingReply>,
     refusal: Option<Box<QueueError>>,
 }
 
-impl PublishTicket {
+impl PublishHandle {
     /// `Ok` once the message is committed in every log; `None` while a write is pending.
     pub fn outcome(&self) -> Option<Result<(), QueueError>> {
         let is_done = self.writes().all(PendingReply::is_done);
@@ -98,7 +98,7 @@ impl QueueService {
     }
 
     /// Queues a message for writing, after those of earlier calls. Waits only for memory.
-    pub async fn publish(self: &Arc<Self>, publications: &[Publication]) -> PublishTicket {
+    pub async fn publish(self: &Arc<Self>, publications: &[Publication]) -> PublishHandle {
         self.publish_as(SpacePriority::Producing, publications)
             .await
     }
@@ -107,8 +107,8 @@ impl QueueService {
         self: &Arc<Self>,
         priority: SpacePriority,
         publications: &[Publication],
-    ) -> PublishTicket {
-        let mut publishing = PublishTicket::default();
+    ) -> PublishHandle {
+        let mut publishing = PublishHandle::default();
         for publication in publications {
             if let Err(error) = self.write(publication, priority, &mut publishing).await {
                 publishing.refusal = Some(Box::new(error));
@@ -121,7 +121,7 @@ impl QueueService {
         self: &Arc<Self>,
         publication: &Publication,
         priority: SpacePriority,
-        publishing: &mut PublishTicket,
+        publishing: &mut PublishHandle,
     ) -> Result<(), QueueError> {
         check(publication)?;
         if let [queue] = &publication.queues[..]
@@ -161,7 +161,7 @@ impl QueueService {
         self: &Arc<Self>,
         priority: SpacePriority,
         publication: &Publication,
-        publishing: &mut PublishTicket,
+        publishing: &mut PublishHandle,
     ) {
         let mut written = BTreeSet::new();
         for queue in &publication.queues {

@@ -25,24 +25,44 @@ pub struct MessageLease {
     pub claim: LeaseClaim,
 }
 
+/// Leases of one queue that end in the same way.
+#[derive(Clone)]
+pub struct LeaseSettlement {
+    /// The queue.
+    pub queue: Arc<QueueDefinition>,
+    /// The leases.
+    pub leases: Vec<MessageLease>,
+    /// How the leases end.
+    pub how: Settlement,
+}
+
+/// Consecutive messages whose leases a settlement named, but which were not held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SettlementFault {
+    /// The messages' partition.
+    pub partition: PartitionIndex,
+    /// The messages.
+    pub messages: MessageRun,
+    /// Why the leases were not held.
+    pub fault: LeaseFault,
+}
+
 type DeferredOperations = Vec<(PartitionIndex, QueueOperation)>;
 
 /// A handle on a [`Settlement`] in flight. Dropping the handle does not cancel it.
-pub struct SettleTicket {
+pub struct SettlementHandle {
     queue: Arc<QueueDefinition>,
     pending: Vec<(PartitionIndex, PendingReply)>,
     /// Operations in partitions that the local metadata lacks. Only `wait` sends them.
     deferred: Option<(Arc<QueueService>, DeferredOperations)>,
-    faults: Vec<(PartitionIndex, MessageRun, LeaseFault)>,
+    faults: Vec<SettlementFault>,
     error: Option<QueueError>,
     lingers: bool,
 }
 
-impl SettleTicket {
+impl SettlementHandle {
     /// Waits until the settlement is committed, and returns the leases that were not held.
-    pub async fn wait(
-        mut self,
-    ) -> Result<Vec<(PartitionIndex, MessageRun, LeaseFault)>, QueueError> {
+    pub async fn wait(mut self) -> Result<Vec<SettlementFault>, QueueError> {
         if let Some((service, deferred)) = self.deferred.take() {
             let is_current = service.broker.catch_up_metadata(REFRESH_WAIT_MAX).await;
             for (partition, what) in deferred {
@@ -60,7 +80,11 @@ impl SettleTicket {
             match pending.reply()? {
                 OperationReply::Settled(faults) => {
                     let faults = faults.into_iter();
-                    (self.faults).extend(faults.map(|(run, fault)| (partition, run, fault)));
+                    (self.faults).extend(faults.map(|(messages, fault)| SettlementFault {
+                        partition,
+                        messages,
+                        fault,
+                    }));
                 }
                 OperationReply::Refused(refusal) => return Err(refused(&self.queue, refusal)),
                 _ => {}
@@ -118,7 +142,11 @@ impl SettleTicket {
     /// Reports the leases of a partition that the queue does not have.
     fn note_absent(&mut self, partition: PartitionIndex, what: QueueOperation) {
         if let QueueOperation::Settle(runs, _) = what {
-            let unknown = |run: LeaseRun| (partition, run.messages, LeaseFault::Unknown);
+            let unknown = |run: LeaseRun| SettlementFault {
+                partition,
+                messages: run.messages,
+                fault: LeaseFault::Unknown,
+            };
             self.faults.extend(runs.into_iter().map(unknown));
         }
     }
@@ -131,8 +159,8 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         leases: &[MessageLease],
         how: Settlement,
-    ) -> SettleTicket {
-        let mut settling = SettleTicket::new(queue);
+    ) -> SettlementHandle {
+        let mut settling = SettlementHandle::new(queue);
         for (partition, runs) in runs_by_partition(leases) {
             settling.submit(self, partition, QueueOperation::Settle(runs, how));
         }
@@ -145,10 +173,10 @@ impl QueueService {
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         lease: MessageLease,
-    ) -> SettleTicket {
-        let mut settling = SettleTicket {
+    ) -> SettlementHandle {
+        let mut settling = SettlementHandle {
             lingers: true,
-            ..SettleTicket::new(queue)
+            ..SettlementHandle::new(queue)
         };
         let messages = MessageRun::one(lease.message);
         let claim = lease.claim;
@@ -164,8 +192,8 @@ impl QueueService {
         partition: PartitionIndex,
         runs: Vec<LeaseRun>,
         how: Settlement,
-    ) -> SettleTicket {
-        let mut settling = SettleTicket::new(queue);
+    ) -> SettlementHandle {
+        let mut settling = SettlementHandle::new(queue);
         settling.submit(self, partition, QueueOperation::Settle(runs, how));
         settling
     }
@@ -176,8 +204,8 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         partition: PartitionIndex,
         owner: OwnerTag,
-    ) -> SettleTicket {
-        let mut settling = SettleTicket::new(queue);
+    ) -> SettlementHandle {
+        let mut settling = SettlementHandle::new(queue);
         settling.submit(self, partition, QueueOperation::ReleaseOwner(owner));
         settling
     }
@@ -190,7 +218,7 @@ impl QueueService {
         partition: PartitionIndex,
         to: Offset,
     ) -> Result<(), QueueError> {
-        let mut settling = SettleTicket::new(queue);
+        let mut settling = SettlementHandle::new(queue);
         settling.submit(self, partition, QueueOperation::ResetWindow(Some(to)));
         settling.wait().await.map(drop)
     }

@@ -31,13 +31,22 @@ pub use acquire::{AcquireError, AcquireOutput, AcquireParams, AcquiredBatches, S
 const DECLARE_WAIT_MAX: Duration = Duration::from_secs(5);
 const DECLARES_MAX: usize = 64;
 
+/// A topic of which a member may read every partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AssignedTopic {
+    /// The topic's id.
+    pub id: TopicId,
+    /// How many partitions the topic has.
+    pub partition_count: u32,
+}
+
 /// A member's epoch, and the topics of which it may read every partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareAssignment {
     /// The member epoch for the next heartbeat.
     pub epoch: u32,
-    /// Each topic with its partition count.
-    pub topics: Vec<(TopicId, u32)>,
+    /// The topics.
+    pub topics: Vec<AssignedTopic>,
 }
 
 /// The owner tag of a member's leases: FNV-1a of the member id. The tag is stored, so it must be the same in every
@@ -63,7 +72,10 @@ impl QueueService {
         self.declare_missing(&group, &membership.topics).await?;
         let assigned = membership.topics.iter().filter_map(|topic| {
             let (_, id) = self.share_queue(&group, topic)?.topic()?;
-            Some((id, self.broker.partition_count(topic)?))
+            Some(AssignedTopic {
+                id,
+                partition_count: self.broker.partition_count(topic)?,
+            })
         });
         Ok(ShareAssignment {
             epoch: membership.epoch,
@@ -130,8 +142,7 @@ impl QueueService {
         }
         let configs = self.topology(|topology| topology.share_group_configs(group.as_str()));
         let declaration = declaration(group, topic, share_group_start(&configs));
-        let (queue, _) = self.declare_queue(declaration).await?;
-        Ok(queue)
+        Ok(self.declare_queue(declaration).await?.queue)
     }
 
     /// Deletes the queues of a group that no longer exists; returns whether it had any.

@@ -11,9 +11,7 @@ use topology::{Publication, QueueDefinition};
 use crate::logs::{QueueLink, QueueLogId};
 use crate::publish::{Queues, check};
 use crate::settle::runs_by_partition;
-use crate::{MessageLease, PublishTicket, QueueError, QueueService};
-
-type TransactionSettles = Vec<(Arc<QueueDefinition>, Vec<MessageLease>, Settlement)>;
+use crate::{LeaseSettlement, PublishHandle, QueueError, QueueService};
 
 type TransactionOperations = Vec<(Arc<QueueDefinition>, QueueOperation)>;
 
@@ -36,7 +34,7 @@ impl QueueService {
     pub async fn commit_queue_transaction(
         self: &Arc<Self>,
         publications: &[Publication],
-        settles: TransactionSettles,
+        settles: Vec<LeaseSettlement>,
     ) -> Result<(), QueueError> {
         let mut enqueues = BTreeMap::<QueueLogId, Vec<(Queues, &Publication)>>::new();
         for publication in publications {
@@ -72,7 +70,7 @@ impl QueueService {
         if !publications.is_empty() {
             self.check_held(&settles).await?;
         }
-        let mut published = PublishTicket::default();
+        let mut published = PublishHandle::default();
         for publication in publications {
             self.write_to_topics(SpacePriority::Producing, publication, &mut published)
                 .await;
@@ -84,7 +82,7 @@ impl QueueService {
             }
         }
         published.wait().await?;
-        let mut settlements = PublishTicket::default();
+        let mut settlements = PublishHandle::default();
         let mut joined = Vec::new();
         for SettlingLog {
             link,
@@ -164,10 +162,10 @@ impl QueueService {
 
     fn settles_by_log(
         &self,
-        settles: &TransactionSettles,
+        settles: &[LeaseSettlement],
     ) -> Result<BTreeMap<QueueLogId, TransactionOperations>, QueueError> {
         let mut logs = BTreeMap::<_, TransactionOperations>::new();
-        for (queue, leases, how) in settles {
+        for LeaseSettlement { queue, leases, how } in settles {
             for (partition, runs) in runs_by_partition(leases) {
                 let operations = logs.entry(self.log_of(queue, partition)?).or_default();
                 operations.push((queue.clone(), QueueOperation::Settle(runs, *how)));
@@ -178,9 +176,9 @@ impl QueueService {
 
     /// Fails if a lease has ended, unless its queue was deleted. The check extends the leases, which changes nothing
     /// for a lease that lasts as long as its session.
-    async fn check_held(self: &Arc<Self>, settles: &TransactionSettles) -> Result<(), QueueError> {
+    async fn check_held(self: &Arc<Self>, settles: &[LeaseSettlement]) -> Result<(), QueueError> {
         let mut extensions = Vec::new();
-        for (queue, leases, _) in settles {
+        for LeaseSettlement { queue, leases, .. } in settles {
             extensions.push(self.settle(queue, leases, Settlement::Extend(queue.lease)));
         }
         for extension in extensions {

@@ -118,9 +118,9 @@ impl SalvagedPartition {
             offset,
             term: last.term,
         });
-        let (settled, lost) = log.salvage_settled(required.unwrap_or_default())?;
-        self.settled = settled;
-        Ok(lost)
+        let salvaged = log.salvage_settled(required.unwrap_or_default())?;
+        self.settled = salvaged.offsets;
+        Ok(salvaged.lost)
     }
 
     /// The records below this offset are in no file.
@@ -137,13 +137,15 @@ impl SalvagedPartition {
     /// Returns whether no stored state can replace it.
     fn replace_lost_snapshot(&mut self, replica: ReplicaId) -> Result<bool, OfflineRepairError> {
         let (log_start, group) = (self.deleted_below(), &mut self.group);
-        let Some((reason, start)) = group.lost_snapshot.take().zip(group.log.purged()) else {
+        let Some((reason, (last, end_offset))) = group.lost_snapshot.take().zip(group.log.purged())
+        else {
             return Ok(false);
         };
-        let stored = group.checkpoint(start.0.index.next())?;
+        let stored = group.checkpoint(last.index.next())?;
         let is_made_up = stored.is_none();
-        let mut state = stored
-            .unwrap_or_else(|| StoredGroupState::of_empty_partition(start, log_start, replica));
+        let mut state = stored.unwrap_or_else(|| {
+            StoredGroupState::of_empty_partition(last, end_offset, log_start, replica)
+        });
         state.relies_on_settled = log_start < state.end_offset;
         group.log.replace_snapshot(&state.encode(), reason);
         group.snapshot = Some(state.clone());

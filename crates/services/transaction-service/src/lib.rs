@@ -29,9 +29,7 @@ pub use groups::{
     TransactionPhase, TransactionRecord, transaction_timeout,
 };
 pub use hanging::{HangingTransaction, hanging_among, hanging_transactions};
-pub use offsets::{
-    StableOffsets, TransactionOffsets, add_offsets_at_coordinator, offsets_from_coordinator,
-};
+pub use offsets::{TransactionOffsets, add_offsets_at_coordinator, offsets_from_coordinator};
 pub use partitions::{abort_in_partition, describe_producers, partition_id};
 pub use tickets::{BatchTicket, TicketRequest, TicketSession};
 

@@ -1,9 +1,7 @@
 //! Reads and commits a group's offsets at its coordinator on another broker.
 
-use std::collections::BTreeSet;
-
 use boxed::boxed;
-use broker::{Broker, CommittedOffset, FetchOffsets, NamedPartition};
+use broker::{Broker, FetchOffsets, NamedPartition, StableOffsets};
 use groups::{CommitOffsets, GroupError, NewOffset};
 use model::{GroupName, Offset, ProducerIdAndEpoch, TransactionalId};
 use serde::{Deserialize, Serialize};
@@ -13,9 +11,6 @@ use crate::{Enlistment, PendingCommitError, commit_offsets};
 
 /// The call and its reply repeat the topic's name for each partition, so a small request could become a huge one.
 const PARTITIONS_MAX: usize = 50_000;
-
-/// Committed offsets, and the partitions whose offsets a transaction may still change.
-pub type StableOffsets = (Vec<CommittedOffset>, BTreeSet<NamedPartition>);
 
 /// Calls [`Broker::stable_offsets`] on the group's coordinator, once. It checks no rights.
 #[boxed]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use boxed::boxed;
-use broker::{Broker, TransactionTerms, TransactionTicket};
+use broker::{Broker, TransactionTerms, TransactionVerdict};
 use model::{PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicId, TopicName, TransactionalId};
 
 use crate::actions::enlist;
@@ -24,7 +24,7 @@ pub struct TicketRequest {
 pub struct BatchTicket {
     /// The batch must go to this incarnation of its topic: only that gets a marker.
     pub topic: Option<TopicId>,
-    pub ticket: TransactionTicket,
+    pub ticket: TransactionVerdict,
 }
 
 /// The tickets of one client.

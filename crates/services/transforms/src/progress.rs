@@ -4,7 +4,7 @@
 //! metadata = inputs outputs filtered errors retried skipped      decimal, with spaces
 //! ```
 
-use broker::{Broker, FetchOffsets, LogAddress};
+use broker::{Broker, FetchOffsets, LogAddress, StableOffsets};
 use model::Offset;
 use rpc::v1;
 use transaction_service::{CallFailure, offsets_from_coordinator};
@@ -75,7 +75,7 @@ impl StoredTransform {
                 .map(|it| (it.log.topic.clone(), it.log.partition))
                 .collect(),
         );
-        let (committed, pending) =
+        let StableOffsets { committed, pending } =
             offsets_from_coordinator(broker, FetchOffsets { group, partitions }).await?;
         let mut committed = std::collections::BTreeMap::from_iter(committed);
         for position in &mut positions {

@@ -119,8 +119,8 @@ impl QueueClient {
                 value: Some(body.into()),
                 ..Publication::default()
             }];
-            let ticket = queues.publish(&publications).await;
-            ticket.wait().await
+            let handle = queues.publish(&publications).await;
+            handle.wait().await
         };
         let recorder = self.recorder.clone();
         let sending = async {

@@ -260,8 +260,8 @@ impl Session {
             partitions: Some(vec![named(Partition::Whole(0))]),
         };
         match self.broker.stable_offsets(request).await {
-            Ok((mut offsets, unstable)) if unstable.is_empty() => {
-                let kept = offsets.remove(0).1;
+            Ok(mut offsets) if offsets.pending.is_empty() => {
+                let (_, kept) = offsets.committed.remove(0);
                 Ok(kept.map_or(Reply::Empty, |it| Reply::Offset(it.offset.get())))
             }
             _ => Err(Transient),

@@ -92,7 +92,7 @@ impl ClusterGossip for PeerGossip {
     }
 
     fn load(&self, broker: BrokerId) -> Option<BrokerLoad> {
-        let (numbers, _) = self.network.leaders().load_of(broker)?;
+        let numbers = self.network.leaders().load_of(broker)?.load;
         Some(BrokerLoad {
             disk_bytes: numbers.disk_bytes,
             replicas: numbers.replicas,
@@ -173,7 +173,7 @@ impl ClusterGossip for PeerGossip {
         let here = self.network.settings().broker;
         let peers = self.network.peers().into_iter();
         let others = peers.filter(|peer| peer.connected && peer.hello.broker != here);
-        let members = others.filter_map(|peer| peer.hello.standing.member());
+        let members = others.filter_map(|peer| peer.hello.status.member());
         members.map(|member| member.replica).collect()
     }
 }

@@ -40,11 +40,16 @@ impl PeerPolicy for MetadataPeerPolicy {
                 "broker {id} reads version {reads} of the metadata's format, and the cluster uses version {needed}; upgrade it"
             ));
         }
-        let Some(member) = peer.standing.member() else {
+        let Some(member) = peer.status.member() else {
             return Ok(());
         };
-        let start = (peer.start_counter, peer.epoch);
-        let judged = broker.judge_peer(peer.broker, peer.disk, start, member.replica);
+        let judged = broker.judge_peer(
+            peer.broker,
+            peer.disk,
+            peer.start_counter,
+            peer.epoch,
+            member.replica,
+        );
         judged.map_err(|refusal| refusal.to_string())
     }
 }

@@ -12,16 +12,16 @@ pub(super) struct IdentityFile(pub(super) Arc<StoredIdentity>);
 
 impl PromiseStore for IdentityFile {
     fn load(&mut self) -> io::Result<MembershipStatus> {
-        Ok(standing(self.0.bond()))
+        Ok(status(self.0.bond()))
     }
 
-    fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()> {
-        self.0.bind(bond(standing))
+    fn keep(&mut self, status: &MembershipStatus) -> io::Result<()> {
+        self.0.bind(bond(status))
     }
 }
 
 /// Converts the stored binding to a membership status.
-pub(super) fn standing(bond: ClusterBinding) -> MembershipStatus {
+pub(super) fn status(bond: ClusterBinding) -> MembershipStatus {
     match bond {
         ClusterBinding::None => MembershipStatus::Empty,
         ClusterBinding::Promised {
@@ -43,8 +43,8 @@ pub(super) fn standing(bond: ClusterBinding) -> MembershipStatus {
     }
 }
 
-fn bond(standing: &MembershipStatus) -> ClusterBinding {
-    match *standing {
+fn bond(status: &MembershipStatus) -> ClusterBinding {
+    match *status {
         MembershipStatus::Empty => ClusterBinding::None,
         MembershipStatus::Promised(Promise {
             cluster,
@@ -91,7 +91,7 @@ mod tests {
             member(Some(3)),
             member(None),
         ] {
-            assert_eq!(standing(bond(&kept)), kept);
+            assert_eq!(status(bond(&kept)), kept);
         }
     }
 }

@@ -109,10 +109,11 @@ impl Broker {
         &self,
         broker: BrokerId,
         disk: DiskId,
-        start: (u64, DiskEpoch),
+        start_counter: u64,
+        epoch: DiskEpoch,
         replica: ReplicaId,
     ) -> Result<(), MetadataRefusal> {
-        self.state(|state| state.validate_peer(broker, disk, start, replica))
+        self.state(|state| state.validate_peer(broker, disk, start_counter, epoch, replica))
     }
 
     /// The cluster as this broker knows it.

@@ -27,7 +27,7 @@ impl Broker {
         let local = self.partitions.find(topic, partition);
         local.is_ok_and(|found| {
             let group = &found.partition.group;
-            group.leader().0 == Some(self.replica()) && !group.is_confirmed()
+            group.leader().leader == Some(self.replica()) && !group.is_confirmed()
         })
     }
 

@@ -1,7 +1,6 @@
 //! The transaction requests that the coordinators on this broker answer. The rest of transactions is in
 //! `transaction-service`.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use boxed::boxed;
@@ -16,9 +15,7 @@ use tokio::sync::Notify;
 
 use super::coordinator::confirm;
 use super::{COORDINATORS, coordinator_number};
-use crate::{
-    Broker, ChangeError, CommitError, CommittedOffset, FetchOffsets, GroupError, NamedPartition,
-};
+use crate::{Broker, ChangeError, CommitError, FetchOffsets, GroupError, StableOffsets};
 
 /// The number of each coordinator's next transaction. It marks a point in time without depending on any clock.
 #[derive(Clone, Copy, Debug)]
@@ -87,10 +84,7 @@ impl Broker {
 
     /// Like [`Broker::committed_offsets`], and also names all of the group's partitions with pending offsets.
     #[boxed]
-    pub async fn stable_offsets(
-        &self,
-        request: FetchOffsets,
-    ) -> Result<(Vec<CommittedOffset>, BTreeSet<NamedPartition>), GroupError> {
+    pub async fn stable_offsets(&self, request: FetchOffsets) -> Result<StableOffsets, GroupError> {
         self.call_coordinator(FetchStableOffsets(request)).await
     }
 

@@ -148,7 +148,7 @@ async fn read_one(
         };
         let mut read = read.map_err(|error| match read_error(error) {
             error @ FetchError::Damaged { .. } => error,
-            _ if follows => partition.not_leader(partition.group.leader().0).into(),
+            _ if follows => partition.not_leader(partition.group.leader().leader).into(),
             error => error,
         })?;
         // If the read held only the filler, read on: the client can cross the gap only by receiving the records after

@@ -30,6 +30,14 @@ pub struct PartitionReader {
     referrals: Option<Box<RackReferrals>>,
 }
 
+/// The result of [`PartitionReader::fetch_followed`].
+pub struct FollowedOutput {
+    /// The key of each partition in `output`, in the same order.
+    pub keys: Vec<u64>,
+    /// What was read.
+    pub output: FetchOutput,
+}
+
 impl Broker {
     /// A reader for a client that will fetch again.
     pub fn partition_reader(self: &Arc<Self>) -> PartitionReader {
@@ -115,14 +123,13 @@ impl PartitionReader {
             .await
     }
 
-    /// Fetches the followed partitions that may have changed, and returns their keys in the order of the output. Reads
-    /// like [`PartitionReader::fetch`], or with `sends_files` like [`PartitionReader::fetch_to_send`].
-    /// `limits.partitions` must be empty.
+    /// Fetches the followed partitions that may have changed. Reads like [`PartitionReader::fetch`], or with
+    /// `sends_files` like [`PartitionReader::fetch_to_send`]. `limits.partitions` must be empty.
     pub async fn fetch_followed(
         &mut self,
         limits: &FetchParams,
         sends_files: bool,
-    ) -> (Vec<u64>, FetchOutput) {
+    ) -> FollowedOutput {
         debug_assert!(limits.partitions.is_empty());
         let delivery = match sends_files {
             true => FetchDelivery::FromFiles,
@@ -130,7 +137,7 @@ impl PartitionReader {
         };
         let mut keys = Vec::new();
         let output = self.fetch_for(limits, Some(&mut keys), delivery).await;
-        (keys, output)
+        FollowedOutput { keys, output }
     }
 
     /// Like [`Broker::leadership`], but skips the table lookup if this reader has cached the partition and this broker

@@ -21,6 +21,15 @@ const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 /// How often the other fields of the load are recomputed.
 const LOAD_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The disk space that a broker has left for writes of one priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrokerHeadroom {
+    /// The broker.
+    pub broker: BrokerId,
+    /// The bytes left.
+    pub bytes: u64,
+}
+
 /// What this broker knows of the other brokers' disks and memory, and whether its own queue memory is full.
 #[derive(Default)]
 pub(crate) struct ClusterSpace {
@@ -108,7 +117,7 @@ impl PeerSpace {
         bytes: u64,
         spent: u64,
         needs_all: bool,
-    ) -> Option<(BrokerId, u64)> {
+    ) -> Option<BrokerHeadroom> {
         let left = |headroom: &DiskHeadroom| headroom.of(priority).saturating_sub(spent);
         let known = voters.iter().filter_map(|voter| self.short.get(voter));
         let lacking: Vec<_> = known.filter(|(_, it)| left(it) < bytes).collect();
@@ -123,7 +132,10 @@ impl PeerSpace {
             _ => false,
         };
         let (broker, headroom) = lacking.into_iter().find(|(_, it)| stops(it))?;
-        Some((*broker, left(headroom)))
+        Some(BrokerHeadroom {
+            broker: *broker,
+            bytes: left(headroom),
+        })
     }
 }
 
@@ -137,7 +149,7 @@ impl Broker {
         priority: SpacePriority,
         bytes: u64,
         needs_all: bool,
-    ) -> Option<(BrokerId, u64)> {
+    ) -> Option<BrokerHeadroom> {
         if !self.space.is_any_short.load(Ordering::Relaxed) {
             return None;
         }
@@ -150,11 +162,12 @@ impl Broker {
         peers.obstacle(&voters, priority, bytes, spent, needs_all)
     }
 
-    /// The broker with the least headroom for producers, among this broker and those of `replicas`, and that headroom
-    /// in bytes.
-    pub fn least_headroom(&self, replicas: &BTreeSet<ReplicaId>) -> (BrokerId, u64) {
-        let own = self.replication.headroom().of(SpacePriority::Producing);
-        let own = (self.settings.identity.broker, own);
+    /// The broker with the least headroom for producers, among this broker and those of `replicas`.
+    pub fn least_headroom(&self, replicas: &BTreeSet<ReplicaId>) -> BrokerHeadroom {
+        let own = BrokerHeadroom {
+            broker: self.settings.identity.broker,
+            bytes: self.replication.headroom().of(SpacePriority::Producing),
+        };
         if !self.space.is_any_short.load(Ordering::Relaxed) {
             return own;
         }
@@ -164,9 +177,11 @@ impl Broker {
         let known = replicas
             .iter()
             .filter_map(|replica| peers.short.get(replica));
-        let left =
-            known.map(|(id, it)| (*id, it.of(SpacePriority::Producing).saturating_sub(spent)));
-        left.fold(own, |a, b| min_by_key(a, b, |(_, bytes)| *bytes))
+        let left = known.map(|(id, it)| BrokerHeadroom {
+            broker: *id,
+            bytes: it.of(SpacePriority::Producing).saturating_sub(spent),
+        });
+        left.fold(own, |a, b| min_by_key(a, b, |it| it.bytes))
     }
 
     /// Reports how much memory the waiting messages of queues take on this broker, and whether that exceeds the budget.
@@ -212,7 +227,7 @@ mod tests {
         }
         let voters = (0..3).map(ReplicaId::new).collect();
         let found = peers.obstacle(&voters, priority, 100, 50, all);
-        found.map(|(broker, _)| broker.get())
+        found.map(|it| it.broker.get())
     }
 
     #[test]

@@ -25,26 +25,35 @@ const READ_BYTES: [usize; 6] = [1, 1 << 10, 32 << 10, 1 << 20, 4 << 20, 16 << 20
 /// A gap is cached once a read with at least this limit has not reached its end.
 const LONG_GAP_BYTES: usize = 32 << 10;
 
+/// How far a search for the next record got.
+#[derive(Clone, Copy, Debug)]
+pub struct GapEnd {
+    /// The offset reached.
+    pub offset: Offset,
+    /// The header of the batch, if a record is at `offset`.
+    pub header: Option<BatchHeader>,
+}
+
 impl LocalPartition {
-    /// Skips the offsets without a record from `start` on, reading about 20 MiB at most. Returns the offset reached
-    /// and, if a record is there, the header of its batch. Long gaps are cached as the search proceeds, so the next
-    /// search skips them even if this one is cancelled.
+    /// Skips the offsets without a record from `start` on, reading about 20 MiB at most. Long gaps are cached as the
+    /// search proceeds, so the next search skips them even if this one is cancelled.
     #[boxed]
-    pub async fn pass_gap(
+    pub async fn skip_gap(
         self: &Arc<Self>,
         broker: &Broker,
         isolation: Isolation,
         start: Offset,
-    ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
+    ) -> Result<GapEnd, FetchError> {
         let scope = GapScope {
             isolation,
-            term: self.group.leader().1,
+            term: self.group.leader().term,
         };
         let mut from = self.gaps.skip(scope, start);
-        match self.pass_hot_gap(isolation, from) {
-            (reached, None) if reached < self.group.ends().end_for(isolation) => from = reached,
-            ended => return Ok(ended),
+        let hot = self.skip_hot_gap(isolation, from);
+        if hot.header.is_some() || hot.offset >= self.group.ends().end_for(isolation) {
+            return Ok(hot);
         }
+        from = hot.offset;
         for bytes_max in READ_BYTES {
             let partition = self.clone();
             let turn = broker.searches.clone().acquire_owned().await;
@@ -54,7 +63,12 @@ impl LocalPartition {
                 read.map(|read| (first_record(read.batches, from), read.next_offset))
             });
             from = match read.await.map_err(|_| PartitionError::ShuttingDown)? {
-                Ok((Some((offset, header)), _)) => return Ok((offset, Some(header))),
+                Ok((Some((offset, header)), _)) => {
+                    return Ok(GapEnd {
+                        offset,
+                        header: Some(header),
+                    });
+                }
                 Ok((None, next_offset)) if next_offset > from => next_offset,
                 Err(ReadFromError::BelowLogStart { log_start, .. }) if log_start > from => {
                     log_start
@@ -66,28 +80,33 @@ impl LocalPartition {
                 self.gaps.add(scope, start..from);
             }
         }
-        Ok((from, None))
+        Ok(GapEnd {
+            offset: from,
+            header: None,
+        })
     }
 
-    /// Like [`LocalPartition::pass_gap`], over a few batches that are in memory. Does not block.
-    pub fn pass_hot_gap(
-        &self,
-        isolation: Isolation,
-        mut from: Offset,
-    ) -> (Offset, Option<BatchHeader>) {
+    /// Like [`LocalPartition::skip_gap`], over a few batches that are in memory. Does not block.
+    pub fn skip_hot_gap(&self, isolation: Isolation, mut from: Offset) -> GapEnd {
         for _ in 0..HOT_BATCHES_MAX {
             let read =
                 (self.group.is_hot(from)).then(|| self.group.read_records(isolation, from, 1));
             let Some(Ok(read)) = read else { break };
             match read.batches.first().map(|slice| BatchHeader::parse(slice)) {
                 Some(Ok(header)) if is_dense(&header) => {
-                    return (header.base_offset().max(from), Some(header));
+                    return GapEnd {
+                        offset: header.base_offset().max(from),
+                        header: Some(header),
+                    };
                 }
                 None if read.next_offset > from => from = read.next_offset,
                 _ => break,
             }
         }
-        (from, None)
+        GapEnd {
+            offset: from,
+            header: None,
+        }
     }
 }
 

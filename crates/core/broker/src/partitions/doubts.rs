@@ -28,7 +28,7 @@ pub(super) fn await_readmission(
     let settings = log_settings(LogSettings::default(), topic.topic.config());
     let others = others(broker, id, partition);
     // If the replica is already waiting, these calls only pass on a newly accepted loss.
-    replication.readmit_log_group(id, partition, settings, others, (since, accepted));
+    replication.readmit_log_group(id, partition, settings, others, since, accepted);
     replication.accept_loss(id, partition, accepted);
 }
 

@@ -104,7 +104,7 @@ impl LocalPartition {
         }
         Err(match self.group.stopped() {
             Some(reason) => self.stopped(&reason),
-            None => self.not_leader(self.group.leader().0),
+            None => self.not_leader(self.group.leader().leader),
         })
     }
 

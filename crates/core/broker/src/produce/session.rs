@@ -232,11 +232,13 @@ impl<L> SubmissionGuard<'_, L> {
             true => PartitionError::ShuttingDown.into(),
             false => partition.not_proposed(error),
         };
-        if let Some((_, free)) = broker.short_follower(&partition.group, priority, bytes, false)
+        if let Some(short) = broker.short_follower(&partition.group, priority, bytes, false)
             && partition.group.serves()
         {
-            let needed = bytes;
-            return Err(ProduceBatchError::NoSpace { needed, free });
+            return Err(ProduceBatchError::NoSpace {
+                needed: bytes,
+                free: short.bytes,
+            });
         }
         // Take the partition's share first, so that waiting for it holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;

@@ -5,13 +5,34 @@ use std::net::IpAddr;
 use metadata::{AccessState, TokenRecord, UserRecord};
 use model::TopicName;
 use model::access::{
-    AccessRule, Finding, METRICS_RESOURCE, Operation, QuotaEntity, QuotaKey, QuotaRate, Resource,
+    AccessRule, METRICS_RESOURCE, Operation, QuotaEntity, QuotaKey, QuotaRate, Resource,
     ResourceType, RuleFilter, UserName,
 };
 
 use super::error_topics::ErrorTopicSource;
 use super::question::{AccessQuestion, ClientRights};
+use super::report::SecurityFindings;
 use crate::Broker;
+
+/// An element of [`Broker::tokens`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedToken {
+    /// The stored token.
+    pub record: TokenRecord,
+    /// Whether it is a session token.
+    pub is_session: bool,
+}
+
+/// An element of [`Broker::quotas`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct ListedQuota {
+    /// The clients that the quota applies to.
+    pub entity: QuotaEntity,
+    /// What the quota limits.
+    pub key: QuotaKey,
+    /// The limit.
+    pub rate: QuotaRate,
+}
 
 impl Broker {
     /// The users, sorted by name.
@@ -28,13 +49,16 @@ impl Broker {
         (self.security.applied).read(|view| view.state.user(name).cloned())
     }
 
-    /// The tokens of one user or of all users, sorted by id. The flag is true for a session token.
-    pub fn tokens(&self, user: Option<&UserName>) -> Vec<(TokenRecord, bool)> {
+    /// The tokens of one user or of all users, sorted by id.
+    pub fn tokens(&self, user: Option<&UserName>) -> Vec<ListedToken> {
         let state = self.access_state();
         let is_selected = |token: &&TokenRecord| user.is_none_or(|user| *user == token.user);
         let selected = state.tokens().filter(is_selected);
         selected
-            .map(|token| (token.clone(), state.is_session(token)))
+            .map(|token| ListedToken {
+                record: token.clone(),
+                is_session: state.is_session(token),
+            })
             .collect()
     }
 
@@ -64,11 +88,15 @@ impl Broker {
     }
 
     /// The quotas, sorted by entity and key.
-    pub fn quotas(&self) -> Vec<(QuotaEntity, QuotaKey, QuotaRate)> {
+    pub fn quotas(&self) -> Vec<ListedQuota> {
         let state = self.access_state();
         let quotas = state.quotas();
         quotas
-            .map(|(entity, key, rate)| (entity.clone(), key, rate))
+            .map(|(entity, key, rate)| ListedQuota {
+                entity: entity.clone(),
+                key,
+                rate,
+            })
             .collect()
     }
 
@@ -152,8 +180,8 @@ impl Broker {
         })
     }
 
-    /// This broker's findings since its start, at most 1,000, and how many older ones it has dropped.
-    pub fn findings(&self) -> (Vec<Finding>, u64) {
+    /// This broker's findings since its start.
+    pub fn findings(&self) -> SecurityFindings {
         self.security.report.findings(&self.access_state())
     }
 

@@ -18,6 +18,15 @@ use super::text::NAME_BYTES_MAX;
 
 const FINDINGS_MAX: usize = 1000;
 
+/// A broker's security findings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SecurityFindings {
+    /// At most 1,000, sorted by kind, principal and host.
+    pub findings: Vec<Finding>,
+    /// How many older findings the broker has dropped.
+    pub dropped: u64,
+}
+
 /// What makes two observations the same finding.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FindingKey {
@@ -131,16 +140,18 @@ impl SecurityReport {
         counter
     }
 
-    /// The findings, sorted by kind, principal and host, and how many were dropped. In an open cluster they predict
-    /// what closing would refuse, so requests that the rules now allow are left out. In a closed cluster they are a
-    /// history, and all are returned.
-    pub(super) fn findings(&self, state: &AccessState) -> (Vec<Finding>, u64) {
+    /// In an open cluster the findings predict what closing would refuse, so requests that the rules now allow are left
+    /// out. In a closed cluster they are a history, and all are returned.
+    pub(super) fn findings(&self, state: &AccessState) -> SecurityFindings {
         let table = self.0.lock();
         let counters = table.by_key.values();
         let current = counters.filter(|counter| state.is_closed() || !counter.is_allowed_by(state));
         let findings = current.map(|counter| counter.finding());
         let counted = findings.filter(|finding| finding.count > 0);
-        (counted.collect(), table.dropped)
+        SecurityFindings {
+            findings: counted.collect(),
+            dropped: table.dropped,
+        }
     }
 }
 
@@ -193,7 +204,7 @@ mod tests {
             .collect();
         observe(&report, "192.0.2.1", 0);
         assert!(!quiet.is_dropped() && flood[0].is_dropped());
-        let (findings, dropped) = report.findings(&AccessState::default());
+        let SecurityFindings { findings, dropped } = report.findings(&AccessState::default());
         assert_eq!((findings.len(), dropped), (FINDINGS_MAX, 2000));
         assert_eq!((findings[0].host, findings[0].count), (quiet.key.host, 2));
     }

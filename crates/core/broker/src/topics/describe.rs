@@ -11,6 +11,15 @@ use crate::leader_epochs::hears_leader;
 use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic};
 use crate::{At, Broker, ChangeError, PartitionError, TopicConfigDescription};
 
+/// What a new topic gets unless its creator chooses otherwise.
+#[derive(Clone, Debug)]
+pub struct TopicDefaults {
+    /// The number of replicas of each partition.
+    pub replication_factor: u16,
+    /// Every config with its default value.
+    pub configs: Vec<TopicConfigDescription>,
+}
+
 impl Broker {
     /// Whether only services may read, write and trim this topic. Takes no lock for users' topics.
     pub(crate) fn is_internal(&self, topic: &Topic) -> bool {
@@ -20,13 +29,13 @@ impl Broker {
     }
 
     /// The default replication factor and configs.
-    pub fn topic_defaults(&self) -> (u16, Vec<TopicConfigDescription>) {
+    pub fn topic_defaults(&self) -> TopicDefaults {
         let factor = self.state(|state| state.resolve_replication_factor(None));
         let factor = factor.unwrap_or(metadata::ReplicationFactor::ONE);
-        (
-            factor.get(),
-            metadata::config::describe(&Default::default(), factor),
-        )
+        TopicDefaults {
+            replication_factor: factor.get(),
+            configs: metadata::config::describe(&Default::default(), factor),
+        }
     }
 
     /// One topic with its configs.

@@ -1,6 +1,6 @@
 use std::time::{Duration, Instant};
 
-use broker::{At, FetchError, FetchParams, PartitionError, PartitionFetch};
+use broker::{At, FetchError, FetchParams, FollowedOutput, PartitionError, PartitionFetch};
 use broker_fixture::{PATIENCE, batch, name, numbered, request, start, values_in};
 use futures_util::FutureExt;
 use model::{Offset, PartitionIndex};
@@ -314,15 +314,15 @@ async fn of_fifty_followed_partitions_only_the_one_with_a_new_record_is_read() {
             },
         );
     }
-    assert_eq!(reader.fetch_followed(&limits, false).await.0.len(), 50);
+    assert_eq!(reader.fetch_followed(&limits, false).await.keys.len(), 50);
     // A partition that has just opened may still report a change.
     let began = Instant::now();
-    while !reader.fetch_followed(&limits, false).await.0.is_empty() {
+    while !reader.fetch_followed(&limits, false).await.keys.is_empty() {
         assert!(began.elapsed() < PATIENCE);
     }
     node.produce("t", batch(&["first"])).await.unwrap();
     for _ in 0..2 {
-        let (keys, read) = reader.fetch_followed(&limits, false).await;
+        let FollowedOutput { keys, output: read } = reader.fetch_followed(&limits, false).await;
         assert_eq!(keys, [0]);
         assert_eq!(read.partitions[0].as_ref().unwrap().next_offset.get(), 1);
     }
@@ -332,12 +332,13 @@ async fn of_fifty_followed_partitions_only_the_one_with_a_new_record_is_read() {
     let mut waiting = Box::pin(reader.fetch_followed(&limits, false));
     assert!(waiting.as_mut().now_or_never().is_none());
     node.produce("t", batch(&["second"])).await.unwrap();
-    let (keys, read) = waiting.now_or_never().expect("the record has woken it");
+    let FollowedOutput { keys, output: read } =
+        waiting.now_or_never().expect("the record has woken it");
     assert_eq!(keys, [0]);
     assert_eq!(read.partitions[0].as_ref().unwrap().next_offset.get(), 2);
     drop(read);
     node.broker.delete_topic(&name("t")).await.unwrap();
-    let (_, read) = reader.fetch_followed(&limits, false).await;
+    let read = reader.fetch_followed(&limits, false).await.output;
     assert_eq!(read.partitions.iter().filter(|it| it.is_err()).count(), 50);
     node.stop().await;
 }
@@ -352,9 +353,9 @@ async fn a_followed_partition_keeps_its_turn_until_its_records_are_delivered() {
     limits.bytes_max = Some(1);
     (0..3).for_each(|key| reader.followed.insert(key, wanted.clone()));
     for _ in 0..2 {
-        assert_eq!(reader.fetch_followed(&limits, false).await.0, [0, 1, 2]);
+        assert_eq!(reader.fetch_followed(&limits, false).await.keys, [0, 1, 2]);
     }
     reader.followed.seek(0, Offset::new(1));
-    assert_eq!(reader.fetch_followed(&limits, false).await.0, [1, 2, 0]);
+    assert_eq!(reader.fetch_followed(&limits, false).await.keys, [1, 2, 0]);
     node.stop().await;
 }

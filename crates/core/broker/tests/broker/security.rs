@@ -126,7 +126,7 @@ fn basic(name: &str, password: &str) -> Vec<u8> {
 
 /// The details and counts of one kind of finding.
 fn findings(broker: &Broker, kind: FindingKind) -> Vec<(String, u64)> {
-    let all = broker.findings().0.into_iter();
+    let all = broker.findings().findings.into_iter();
     let of_kind = all.filter(|finding| finding.kind == kind);
     of_kind
         .map(|finding| (finding.detail, finding.count))

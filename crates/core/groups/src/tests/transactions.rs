@@ -110,10 +110,13 @@ impl Stage {
             group: group(),
             partitions: None,
         };
-        let (mut offsets, unstable) = self.answer(FetchStableOffsets(request)).unwrap();
+        let mut offsets = self.answer(FetchStableOffsets(request)).unwrap();
         (
-            offsets.pop().map(|(_, it)| it.unwrap().offset.get()),
-            unstable.is_empty(),
+            offsets
+                .committed
+                .pop()
+                .map(|(_, it)| it.unwrap().offset.get()),
+            offsets.pending.is_empty(),
         )
     }
 }

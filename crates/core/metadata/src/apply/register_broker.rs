@@ -19,8 +19,12 @@ impl ClusterState {
     ) -> Result<CommandOutcome, MetadataRefusal> {
         let formed = self.formed()?;
         check_texts(command)?;
-        let start = (command.start_counter, command.epoch);
-        self.validate_disk(command.broker, command.disk, start)?;
+        self.validate_disk(
+            command.broker,
+            command.disk,
+            command.start_counter,
+            command.epoch,
+        )?;
         let known = self.brokers.get(&command.broker).cloned();
         let (replica, replaced) = match &known {
             Some(known) if known.disk == command.disk => (known.replica, None),
@@ -79,7 +83,8 @@ impl ClusterState {
         &self,
         broker: BrokerId,
         disk: DiskId,
-        (start_counter, epoch): (u64, DiskEpoch),
+        start_counter: u64,
+        epoch: DiskEpoch,
     ) -> Result<(), MetadataRefusal> {
         if let Some(owner) = self.replaced_disks.get(&disk) {
             return Err(MetadataRefusal::DiskWasReplaced {
@@ -127,14 +132,15 @@ impl ClusterState {
         &self,
         broker: BrokerId,
         disk: DiskId,
-        start: (u64, DiskEpoch),
+        start_counter: u64,
+        epoch: DiskEpoch,
         replica: ReplicaId,
     ) -> Result<(), MetadataRefusal> {
-        let judged = self.validate_disk(broker, disk, start);
+        let judged = self.validate_disk(broker, disk, start_counter, epoch);
         match (judged, self.brokers.get(&broker)) {
             // Decommissioned but still running: it stays connected so that it learns its state.
             (Err(MetadataRefusal::IsLeaving { .. }), Some(known))
-                if (known.start_counter, known.epoch) == start =>
+                if known.start_counter == start_counter && known.epoch == epoch =>
             {
                 Ok(())
             }

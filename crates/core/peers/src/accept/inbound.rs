@@ -199,8 +199,8 @@ fn take(
                 deliver(shared, hello, replies, number, request);
             }
         }
-        PeerFrame::Standing { standing, ballot } => {
-            hello.standing = standing;
+        PeerFrame::Standing { status, ballot } => {
+            hello.status = status;
             shared.check_peer(hello).map_err(InboundEnd::Refused)?;
             shared.record_status(hello, ballot);
             // Send the gossip again, because the peer dropped whatever reached it before it was a member.
@@ -208,7 +208,7 @@ fn take(
                 link.outbox.gossip();
             }
         }
-        PeerFrame::PromiseAsked { promise, ballot } => match shared.standing() {
+        PeerFrame::PromiseAsked { promise, ballot } => match shared.status() {
             // This broker has finished bootstrap, so it replies with its membership directly.
             MembershipStatus::Member(_) => shared.answer(hello.broker, ballot),
             MembershipStatus::Empty | MembershipStatus::Promised(_) => {
@@ -253,19 +253,19 @@ fn deliver(
         RequestKind::Service | RequestKind::UrgentService => replies.bulk_slot(number, bytes),
         _ => replies.slot(number, bytes),
     };
-    let from = sender(shared, hello.standing);
+    let from = sender(shared, hello.status);
     if !shared.inboxes.deliver(from, request, slot) {
         replies.no_such_group(number);
     }
 }
 
 /// The sender's replica id, if it is a member of this broker's cluster.
-fn sender(shared: &PeerContext, standing: MembershipStatus) -> Option<ReplicaId> {
-    let member = standing.member()?;
-    let mine = shared.standing().member()?;
+fn sender(shared: &PeerContext, status: MembershipStatus) -> Option<ReplicaId> {
+    let member = status.member()?;
+    let mine = shared.status().member()?;
     (member.cluster == mine.cluster).then_some(member.replica)
 }
 
 fn is_of_my_cluster(shared: &PeerContext, hello: &Hello) -> bool {
-    sender(shared, hello.standing).is_some()
+    sender(shared, hello.status).is_some()
 }

@@ -39,9 +39,9 @@ pub enum FormError {
     #[error("cannot read this data directory's cluster membership: {source}")]
     Load { source: io::Error },
     /// A new membership status cannot be persisted.
-    #[error("cannot persist that this broker is {standing}: {source}")]
+    #[error("cannot persist that this broker is {status}: {source}")]
     Persist {
-        standing: MembershipStatus,
+        status: MembershipStatus,
         source: io::Error,
     },
 }
@@ -56,13 +56,13 @@ pub async fn form(
     fresh: ClusterId,
     joining: &dyn JoinCodec,
 ) -> Result<ClusterMembership, FormError> {
-    let standing = store.load().map_err(|source| FormError::Load { source })?;
-    network.broadcast_status(standing);
+    let status = store.load().map_err(|source| FormError::Load { source })?;
+    network.broadcast_status(status);
     let settings = network.settings();
     let forming = ClusterBootstrap::new(BootstrapIdentity {
         broker: settings.broker,
         initial_brokers: settings.initial_brokers,
-        standing,
+        status,
         fresh,
         start_counter: settings.start_counter,
     });
@@ -102,8 +102,8 @@ impl BootstrapDriver<'_> {
             let actions = forming.step(event);
             for action in actions {
                 match action {
-                    BootstrapAction::Persist(standing) => self.keep(standing)?,
-                    BootstrapAction::Broadcast => self.network.broadcast_status(forming.standing()),
+                    BootstrapAction::Persist(status) => self.keep(status)?,
+                    BootstrapAction::Broadcast => self.network.broadcast_status(forming.status()),
                     BootstrapAction::RequestPromise {
                         to,
                         promise,
@@ -126,9 +126,9 @@ impl BootstrapDriver<'_> {
         }
     }
 
-    fn keep(&mut self, standing: MembershipStatus) -> Result<(), FormError> {
-        let kept = self.store.keep(&standing);
-        kept.map_err(|source| FormError::Persist { standing, source })
+    fn keep(&mut self, status: MembershipStatus) -> Result<(), FormError> {
+        let kept = self.store.keep(&status);
+        kept.map_err(|source| FormError::Persist { status, source })
     }
 }
 
@@ -145,7 +145,7 @@ async fn answer<F: Future + Unpin>(asking: &mut Option<F>) -> F::Output {
 #[boxed]
 pub async fn announce(network: &PeerNetwork, joining: &dyn JoinCodec) -> Result<(), String> {
     let peers = network.peers().into_iter();
-    let members = peers.filter(|peer| peer.connected && peer.hello.standing.member().is_some());
+    let members = peers.filter(|peer| peer.connected && peer.hello.status.member().is_some());
     let mut refused =
         (network.last_refused()).unwrap_or_else(|| "no member is connected".to_owned());
     for member in members {

@@ -34,8 +34,8 @@ struct Kept {
     initial_brokers: Option<u32>,
 }
 
-fn pack(standing: MembershipStatus) -> Kept {
-    match standing {
+fn pack(status: MembershipStatus) -> Kept {
+    match status {
         MembershipStatus::Empty => Kept::default(),
         MembershipStatus::Promised(p) => Kept {
             cluster: Some(p.cluster),
@@ -111,7 +111,7 @@ fn machine(
     ClusterBootstrap::new(BootstrapIdentity {
         broker: BrokerId::new(number),
         initial_brokers: initial,
-        standing: kept,
+        status: kept,
         fresh: id(number, disk),
         start_counter,
     })
@@ -152,14 +152,14 @@ impl World {
         let initial = self.initial;
         let broker = &mut self.brokers[number as usize];
         match action {
-            BootstrapAction::Persist(standing) => {
-                if let MembershipStatus::Member(member) = standing {
+            BootstrapAction::Persist(status) => {
+                if let MembershipStatus::Member(member) = status {
                     assert_member(broker.kept, member, number);
                     if number == 0 && member.initial_brokers.is_some() {
                         self.founded.insert(member.cluster);
                     }
                 }
-                broker.kept = standing;
+                broker.kept = status;
             }
             BootstrapAction::Broadcast => self.send_status(number, None, None),
             BootstrapAction::Answer { to, ballot } => {
@@ -239,7 +239,7 @@ impl World {
                 }
                 entry.ballot = ballot.or(entry.ballot);
                 let view = PeerView {
-                    standing: unpack(*kept),
+                    status: unpack(*kept),
                     initial_brokers: self.initial,
                     answered: entry.ballot,
                 };

@@ -45,7 +45,7 @@ impl ClusterBootstrap {
 
     /// Explains what an initial broker other than the founder waits for.
     fn of_founder(&self) -> Option<String> {
-        match (self.peers.get(&FOUNDER), self.me.standing) {
+        match (self.peers.get(&FOUNDER), self.me.status) {
             (None, MembershipStatus::Promised(promise)) => Some(format!(
                 "broker 0, which is to found cluster {}, has not made contact; if its disk is lost and no broker was \
                  ever a member, empty the data directories of all and start again",
@@ -76,12 +76,12 @@ impl ClusterBootstrap {
                 view.initial_brokers, self.me.initial_brokers
             ));
         }
-        let Some(theirs) = view.standing.cluster() else {
-            let asked = matches!(self.me.standing, MembershipStatus::Promised(_));
+        let Some(theirs) = view.status.cluster() else {
+            let asked = matches!(self.me.status, MembershipStatus::Promised(_));
             return (asked && self.me.broker == FOUNDER)
                 .then(|| format!("broker {broker} has not promised to join yet"));
         };
-        match self.me.standing.cluster() {
+        match self.me.status.cluster() {
             Some(ours) if ours == theirs => {
                 let answered = view.answered == Some(self.current_ballot());
                 (self.me.broker == FOUNDER && !answered)

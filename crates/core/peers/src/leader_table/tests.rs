@@ -56,7 +56,7 @@ fn reports_of_a_disconnected_peer_are_kept_and_marked() {
             .disconnected_for
             .is_some()
     );
-    assert!(table.load_of(OTHER).unwrap().1.is_some());
+    assert!(table.load_of(OTHER).unwrap().disconnected_for.is_some());
     table.set_connected(OTHER, true);
     assert_eq!(
         table.leader_of(GroupId::State(1)).unwrap().disconnected_for,

@@ -57,7 +57,7 @@ pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
             PeerFrame::HeartbeatReplies(replies.collect::<Result<_, _>>()?)
         }
         Body::Standing(report) => PeerFrame::Standing {
-            standing: of_standing(report.standing)?,
+            status: of_standing(report.standing)?,
             ballot: report.round.map(of_ballot),
         },
         Body::PromiseAsked(asked) => PeerFrame::PromiseAsked {
@@ -175,7 +175,7 @@ fn of_hello(hello: wire::Hello) -> Result<Hello, Malformed> {
             number: hello.epoch,
             nonce: hello.nonce,
         },
-        standing: of_standing(hello.standing)?,
+        status: of_standing(hello.standing)?,
         initial_brokers: hello.initial_brokers,
         advertised_peer: hello.advertised_peer,
         advertised_grpc: hello.advertised_grpc,

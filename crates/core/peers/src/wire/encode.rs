@@ -74,8 +74,8 @@ fn to_body(message: PeerFrame) -> Body {
                 .map(|(correlation, answer)| to_reply(correlation, answer))
                 .collect(),
         }),
-        PeerFrame::Standing { standing, ballot } => Body::Standing(wire::StandingTold {
-            standing: Some(to_standing(standing)),
+        PeerFrame::Standing { status, ballot } => Body::Standing(wire::StandingTold {
+            standing: Some(to_standing(status)),
             round: ballot.map(to_ballot),
         }),
         PeerFrame::PromiseAsked { promise, ballot } => Body::PromiseAsked(wire::PromiseAsked {
@@ -153,7 +153,7 @@ fn to_hello(hello: Hello) -> wire::Hello {
         start_counter: hello.start_counter,
         epoch: hello.epoch.number,
         nonce: hello.epoch.nonce,
-        standing: Some(to_standing(hello.standing)),
+        standing: Some(to_standing(hello.status)),
         initial_brokers: hello.initial_brokers,
         advertised_peer: hello.advertised_peer,
         advertised_grpc: hello.advertised_grpc,
@@ -161,11 +161,11 @@ fn to_hello(hello: Hello) -> wire::Hello {
     }
 }
 
-fn to_standing(standing: MembershipStatus) -> wire::Standing {
-    let cluster = standing
+fn to_standing(status: MembershipStatus) -> wire::Standing {
+    let cluster = status
         .cluster()
         .map(|cluster| Bytes::copy_from_slice(cluster.as_bytes()));
-    let (replica, initial_brokers) = match standing {
+    let (replica, initial_brokers) = match status {
         MembershipStatus::Empty => (None, None),
         MembershipStatus::Promised(promise) => (None, Some(promise.initial_brokers)),
         MembershipStatus::Member(member) => (Some(member.replica.get()), member.initial_brokers),

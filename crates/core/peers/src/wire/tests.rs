@@ -53,7 +53,7 @@ fn messages() -> Vec<PeerFrame> {
             number: 4,
             nonce: 0x0123_4567_89ab_cdef,
         },
-        standing: member(None),
+        status: member(None),
         initial_brokers: 3,
         advertised_peer: "a:1".to_owned(),
         advertised_grpc: "b:2".to_owned(),
@@ -91,15 +91,15 @@ fn messages() -> Vec<PeerFrame> {
             (2, WireOutcome::Dropped),
         ]),
         PeerFrame::Standing {
-            standing: MembershipStatus::Empty,
+            status: MembershipStatus::Empty,
             ballot: None,
         },
         PeerFrame::Standing {
-            standing: MembershipStatus::Promised(promise),
+            status: MembershipStatus::Promised(promise),
             ballot: Some(ballot),
         },
         PeerFrame::Standing {
-            standing: member(Some(3)),
+            status: member(Some(3)),
             ballot: None,
         },
         PeerFrame::PromiseAsked { promise, ballot },

@@ -22,22 +22,22 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct Memory(Arc<Mutex<MembershipStatus>>);
 
 impl Memory {
-    pub(crate) fn standing(&self) -> MembershipStatus {
+    pub(crate) fn status(&self) -> MembershipStatus {
         *self.0.lock().unwrap()
     }
 
-    pub(crate) fn set(&self, standing: MembershipStatus) {
-        *self.0.lock().unwrap() = standing;
+    pub(crate) fn set(&self, status: MembershipStatus) {
+        *self.0.lock().unwrap() = status;
     }
 }
 
 impl PromiseStore for Memory {
     fn load(&mut self) -> io::Result<MembershipStatus> {
-        Ok(self.standing())
+        Ok(self.status())
     }
 
-    fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()> {
-        self.set(*standing);
+    fn keep(&mut self, status: &MembershipStatus) -> io::Result<()> {
+        self.set(*status);
         Ok(())
     }
 }
@@ -95,7 +95,7 @@ pub(crate) fn broker(number: u32, initial_brokers: u32, addresses: &[String]) ->
             disk: DiskId::from_bytes(id),
             start_counter: 1,
             epoch: model::DiskEpoch::default(),
-            standing: MembershipStatus::Empty,
+            status: MembershipStatus::Empty,
             initial_brokers,
             advertised_peer,
             advertised_grpc: format!("clients.of.{number}:7700"),
@@ -120,18 +120,18 @@ impl Broker {
 
     /// Makes the broker an initial member of `cluster`, with its broker id as replica id.
     pub(crate) fn is_member(&mut self, cluster: ClusterId) {
-        let standing = MembershipStatus::Member(ClusterMembership {
+        let status = MembershipStatus::Member(ClusterMembership {
             cluster,
             replica: ReplicaId::new(self.settings.broker.get().into()),
             initial_brokers: Some(self.settings.initial_brokers),
         });
-        self.memory.set(standing);
+        self.memory.set(status);
     }
 
     /// Starts or restarts the broker.
     pub(crate) fn start(&mut self) -> Running {
         self.settings.start_counter += 1;
-        self.settings.standing = self.memory.standing();
+        self.settings.status = self.memory.status();
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().build().unwrap();
         let cores = [runtime.handle().clone()];

@@ -56,7 +56,7 @@ impl GroupHandle {
 
     /// Declares that clients write to this state group all the time. On a full disk, a follower of the group then lags
     /// like a partition's follower, and leaves the ballast to the groups that delete data.
-    pub fn mark_busy(&self) {
+    pub fn set_busy(&self) {
         (self.group.shared.commands().is_busy).store(true, Ordering::Relaxed);
     }
 

@@ -22,6 +22,7 @@ use crate::process;
 use crate::raft::shared::GroupShared;
 use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::RaftLogId;
+use crate::status::KnownLeader;
 
 const APPLIED_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -125,7 +126,11 @@ impl LogGroup {
     /// Asks the leader to send this follower each new commit index at once, instead of with the next batch or
     /// heartbeat.
     pub fn watch_commits(&self) {
-        let (Some(leader), term) = self.leader() else {
+        let KnownLeader {
+            leader: Some(leader),
+            term,
+        } = self.leader()
+        else {
             return;
         };
         let asked_in = &self.group.shared.links.follower_reads.asked_in;

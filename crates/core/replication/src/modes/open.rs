@@ -190,7 +190,7 @@ fn verify(log: &Log) -> Result<(), OpenGroupError> {
         byte: damage.byte,
         reason: damage.reason,
         first_missing: damage.missing.start,
-        noted_end: damage.missing.end,
+        recorded_end: damage.missing.end,
     }))
 }
 
@@ -203,7 +203,7 @@ fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
         byte: 0,
         reason,
         first_missing: ends.first_index,
-        noted_end: ends.durable_index,
+        recorded_end: ends.durable_index,
     })
 }
 

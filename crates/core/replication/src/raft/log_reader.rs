@@ -299,11 +299,14 @@ impl RaftLogReader<Types> for LogReader {
         range: RangeInclusive<RaftLogId>,
     ) -> Result<Vec<RaftLogId>, io::Error> {
         let terms = self.log.terms();
-        let next_starts = terms.iter().skip(1).map(|(_, first, _)| first.get());
+        let next_starts = terms.iter().skip(1).map(|start| start.index.get());
         let ends = next_starts.chain([u64::MAX]);
-        let last_ones = terms.iter().zip(ends).map(|((term, ..), end)| {
+        let last_ones = terms.iter().zip(ends).map(|(start, end)| {
             let index = LogIndex::new((end - 1).min(range.end().index));
-            to_raft(model::LogId { term: *term, index })
+            to_raft(model::LogId {
+                term: start.term,
+                index,
+            })
         });
         let first = range.start().index;
         let last = *range.end();

@@ -89,8 +89,8 @@ fn cut_what_contradicts(log: &Log, snapshot: &StoredSnapshot) -> Result<(), Open
     let here = log.term_at(last.index);
     let other = here.filter(|here| *here != last.term).map(|_| last.index);
     let mut terms = log.terms().into_iter();
-    let later = terms.find(|(term, index, _)| *term > last.term && *index <= last.index);
-    let Some(from) = later.map(|(_, index, _)| index).or(other) else {
+    let later = terms.find(|start| start.term > last.term && start.index <= last.index);
+    let Some(from) = later.map(|start| start.index).or(other) else {
         return Ok(());
     };
     tracing::warn!(log = %log.path().display(), %from, snapshot = %last, "log conflicts with the snapshot, truncating");

@@ -146,7 +146,7 @@ pub(crate) struct GroupCommands {
     pub(crate) proposing: tokio::sync::Mutex<()>,
     /// See [`GroupHandle::set_freeing_commands`](crate::GroupHandle::set_freeing_commands).
     pub(crate) tests: OnceLock<CommandTests>,
-    /// See [`GroupHandle::mark_busy`](crate::GroupHandle::mark_busy).
+    /// See [`GroupHandle::set_busy`](crate::GroupHandle::set_busy).
     pub(crate) is_busy: AtomicBool,
     /// Whether a state group's leader has scheduled a trim of the log.
     pub(crate) is_trim_due: AtomicBool,

@@ -40,20 +40,27 @@ impl Cluster {
     async fn start_in_doubt(&mut self, replica: u64, accepted: u64) -> u64 {
         match self.start_damaged(replica).await {
             OpenGroupError::InDoubt { since, .. } => {
-                self.await_readmission(replica, (since, accepted));
+                self.await_readmission(replica, since, accepted);
                 since
             }
             other => panic!("{other}"),
         }
     }
 
-    fn await_readmission(&self, replica: u64, runs: (u64, u64)) {
+    fn await_readmission(&self, replica: u64, since: u64, accepted: u64) {
         let others = self.members.keys().filter(|other| **other != replica);
         let others: Vec<_> = others.copied().map(ReplicaId::new).collect();
         let others = Arc::new(move || others.clone());
         let settings = self.settings.clone();
         let replication = &self.process(replica).replication;
-        replication.readmit_log_group(TOPIC, PartitionIndex::new(0), settings, others, runs);
+        replication.readmit_log_group(
+            TOPIC,
+            PartitionIndex::new(0),
+            settings,
+            others,
+            since,
+            accepted,
+        );
     }
 
     fn accept_loss(&self, replica: u64, upto: u64) {
@@ -153,7 +160,8 @@ async fn readmission_is_requested_from_the_current_replicas() {
         PartitionIndex::new(0),
         cluster.settings.clone(),
         Arc::new(move || now.lock().clone()),
-        (since, 0),
+        since,
+        0,
     );
     let refused = cluster.is_refused(1).await;
     assert!(refused.contains("77"), "{refused}");

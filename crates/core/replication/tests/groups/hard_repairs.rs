@@ -277,7 +277,7 @@ async fn a_leader_that_was_cut_off_does_not_say_what_is_committed() {
         count.fetch_add(usize::from(asks), Ordering::Relaxed);
     });
     cluster.network.heal();
-    assert!(cluster.group(stale).leader().0 == Some(ReplicaId::new(stale)));
+    assert!(cluster.group(stale).leader().leader == Some(ReplicaId::new(stale)));
     cluster.start_repair(damaged, vec![file.clone()]).await;
     until(|| asked.load(Ordering::Relaxed) > 5).await;
     let waits = cluster.reopen(damaged).await;

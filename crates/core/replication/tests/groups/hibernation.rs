@@ -163,7 +163,7 @@ async fn a_leader_that_is_cut_off_confirms_nothing_and_follows_afterwards() {
         "waking has renewed the lease"
     );
     cluster.network.heal();
-    until(|| cluster.group(old).leader().0 == Some(ReplicaId::new(new))).await;
+    until(|| cluster.group(old).leader().leader == Some(ReplicaId::new(new))).await;
     cluster.caught_up(4).await;
     cluster.stop_all().await;
 }

@@ -260,7 +260,7 @@ async fn an_interrupted_deletion_leaves_a_non_voting_newcomer() {
     assert!(simulated.mount().exists(&marker).unwrap());
     let process = Process::start(simulated.mount());
     let group = process.open_as(&small_segments(), GroupStart::Join).await;
-    assert_eq!(group.unwrap().leader().0, None);
+    assert_eq!(group.unwrap().leader().leader, None);
     let removed = process.replication.remove_log_group(TOPIC, partition);
     removed.await.unwrap();
     assert!(!simulated.mount().exists(&marker).unwrap());
@@ -289,7 +289,7 @@ async fn a_newcomer_for_whose_marker_there_is_no_handle_can_be_opened_later() {
     assert!(error.is_transient() && !error.is_damage(), "{error}");
     disk.refuse(None);
     let opened = process.open_as(&settings, GroupStart::Join).await;
-    assert_eq!(opened.unwrap().leader().0, None);
+    assert_eq!(opened.unwrap().leader().leader, None);
     process.stop().await;
 }
 

@@ -442,7 +442,7 @@ impl<'a> Recovery<'a> {
             byte,
             reason,
             first_missing,
-            noted_end: self
+            recorded_end: self
                 .recorded
                 .map_or(first_missing, |recorded| recorded.index),
         }

@@ -9,7 +9,7 @@ use super::state::LogMemoryState;
 use super::{Log, LogInner, SegmentInfo};
 use crate::segment::SegmentName;
 use crate::space::CleanedFile;
-use crate::{JournalMark, SettledFiles};
+use crate::{JournalGeneration, SettledFiles};
 
 impl Log {
     /// The log's settled files; `None` unless the log has been compacted.
@@ -63,12 +63,16 @@ impl Log {
         files.map(|it| it.bytes).chain(segments).sum()
     }
 
-    /// Whether the segments that begin below `offset` and the append journal files that existed at `mark` are all
+    /// Whether the segments that begin below `offset` and the append journal files that existed at `generation` are all
     /// durably deleted. Also makes the journal free those files, and deletes what an interrupted repair has left of
     /// those segments. Blocks.
-    pub fn has_deleted_below(&self, offset: Offset, mark: JournalMark) -> io::Result<bool> {
+    pub fn has_deleted_below(
+        &self,
+        offset: Offset,
+        generation: JournalGeneration,
+    ) -> io::Result<bool> {
         let LogInner { shared, path, .. } = &*self.inner;
-        let mut is_deleted = shared.appends.free_before(mark)?;
+        let mut is_deleted = shared.appends.free_before(generation)?;
         // Without sync threads, this prompts the owner to call `record_ends`, which frees the files.
         shared.queue.ends_moved();
         let _cut = self.inner.cutting.lock();
@@ -90,8 +94,8 @@ impl Log {
     }
 
     /// Identifies the append journal's current files, which may hold copies of this log's synced entries. Blocks.
-    pub fn journal_mark(&self) -> JournalMark {
-        self.inner.shared.appends.mark()
+    pub fn journal_generation(&self) -> JournalGeneration {
+        self.inner.shared.appends.generation()
     }
 }
 

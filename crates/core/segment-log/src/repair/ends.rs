@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogId, LogIndex, Offset};
 use thiserror::Error;
 
 use super::LogRepair;
@@ -147,20 +147,17 @@ impl LogRepair {
     }
 
     /// Replaces a lost term table with another replica's terms. The stored batches must match them. Blocks.
-    pub fn adopt_terms(&mut self, terms: &[(Term, LogIndex, Offset)]) -> Result<(), AdoptError> {
+    pub fn adopt_terms(&mut self, terms: &[TermStart]) -> Result<(), AdoptError> {
         let first = self.first_index();
-        let ascends = terms.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1 && a.2 <= b.2);
-        let reaches = terms.first().is_some_and(|(_, index, _)| *index <= first);
+        let ascends =
+            terms.is_sorted_by(|a, b| a.term < b.term && a.index < b.index && a.offset <= b.offset);
+        let reaches = terms.first().is_some_and(|start| start.index <= first);
         if !ascends || !reaches {
             return Err(AdoptError::Senseless { first });
         }
         let mut table = TermTable::default();
-        for (term, index, offset) in terms {
-            table.push(TermStart {
-                term: *term,
-                index: *index,
-                offset: *offset,
-            });
+        for start in terms {
+            table.push(*start);
         }
         table.trim(first);
         let path = self.path.join(TERM_FILE);

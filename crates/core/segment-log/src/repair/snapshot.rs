@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogId, LogIndex, Offset};
 
 use super::LogRepair;
 use super::ends::AdoptError;
@@ -51,7 +51,7 @@ impl LogRepair {
     pub fn start_before(
         &mut self,
         start: Option<(LogId, Offset)>,
-        terms: &[(Term, LogIndex, Offset)],
+        terms: &[TermStart],
     ) -> Result<(), AdoptError> {
         let first = start.map_or(LogIndex::ZERO, |(upto, _)| upto.index.next());
         let table = self.longer_table(first, terms);
@@ -75,22 +75,12 @@ impl LogRepair {
     }
 
     /// The log's terms, preceded by another replica's terms from `first` on.
-    fn longer_table(
-        &self,
-        first: LogIndex,
-        terms: &[(Term, LogIndex, Offset)],
-    ) -> Option<TermTable> {
+    fn longer_table(&self, first: LogIndex, terms: &[TermStart]) -> Option<TermTable> {
         let own = self.terms.starts();
-        let ahead = |term: &Term| own.first().is_none_or(|own| *term < own.term);
+        let ahead = |start: &&TermStart| own.first().is_none_or(|own| start.term < own.term);
         let mut table = TermTable::default();
-        let others = terms.iter().filter(|(term, ..)| ahead(term));
-        let others = others.map(|(term, index, offset)| TermStart {
-            term: *term,
-            index: *index,
-            offset: *offset,
-        });
-        for start in others.chain(own.iter().copied()) {
-            table.push(start);
+        for start in terms.iter().filter(ahead).chain(own) {
+            table.push(*start);
         }
         table.trim(first);
         let starts = table.starts();

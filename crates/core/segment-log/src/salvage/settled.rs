@@ -15,18 +15,26 @@ use crate::settled::is_settled_name;
 use crate::settled::manifest::{MANIFEST_FILE, SettledManifest, file_id, file_name};
 use crate::{SettledEnd, SettledEntry};
 
+/// The result of [`LogSalvage::salvage_settled`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SalvagedSettledFiles {
+    /// The settled offsets.
+    pub offsets: Range<Offset>,
+    /// The ranges within `offsets` whose records are lost.
+    pub lost: Vec<Range<Offset>>,
+}
+
 impl LogSalvage {
     /// Whether the log's directory has settled files or their manifest.
     pub fn has_settled(&self) -> bool {
         self.files.iter().any(|name| is_settled_name(name))
     }
 
-    /// Verifies the settled files, on which the snapshot relies up to `required`. Returns the range of settled offsets,
-    /// and the ranges within it whose records are lost. Blocks.
+    /// Verifies the settled files, on which the snapshot relies up to `required`. Blocks.
     pub fn salvage_settled(
         &mut self,
         required: SettledEnd,
-    ) -> Result<(Range<Offset>, Vec<Range<Offset>>), SalvageError> {
+    ) -> Result<SalvagedSettledFiles, SalvageError> {
         let file = self.path.join(MANIFEST_FILE);
         let faults = self.faults.len();
         let stored =
@@ -61,7 +69,10 @@ impl LogSalvage {
             let offsets = u32::try_from(lacking).unwrap_or(OFFSETS_PER_BATCH_MAX);
             self.append_segment(Batch::without_records(offsets), None);
         }
-        Ok((manifest.start..manifest.end(), lost))
+        Ok(SalvagedSettledFiles {
+            offsets: manifest.start..manifest.end(),
+            lost,
+        })
     }
 
     /// Rebuilds the manifest from the files' footers. Among overlapping files the newest wins, because a complete file

@@ -323,8 +323,8 @@ fn a_file_that_is_freed_before_its_last_frame_is_acknowledged_leaves_the_segment
     let (sender, freeing) = mpsc::channel();
     // Runs after the sync of the frame, and before the first log is acknowledged.
     let free: OnDurable = Box::new(move |_| {
-        let mark = cleaned.journal_mark();
-        cleaned.has_deleted_below(Offset::ZERO, mark).unwrap();
+        let generation = cleaned.journal_generation();
+        cleaned.has_deleted_below(Offset::ZERO, generation).unwrap();
         let thread = thread::spawn(move || directory.record_ends());
         sender.send(thread).unwrap();
         // Nothing shows when that thread begins to wait for this flush.

@@ -83,12 +83,12 @@ fn a_flipped_bit_below_the_noted_end_is_damage_with_file_and_byte() {
             Err(OpenLogError::Damaged {
                 file,
                 byte: at,
-                noted_end,
+                recorded_end,
                 ..
             }) => {
                 assert_eq!(file, first_file());
                 assert_eq!(at, byte / (two / 2) * (two / 2), "byte {byte}");
-                assert_eq!(noted_end, LogIndex::new(2));
+                assert_eq!(recorded_end, LogIndex::new(2));
             }
             other => panic!("byte {byte}: {:?}", other.map(|log| log.ends())),
         }

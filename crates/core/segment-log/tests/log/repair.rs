@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use model::batch::Batch;
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogId, LogIndex, Offset};
 use segment_log::disk::{Disk, SimulatedDisk, durable};
-use segment_log::{FillError, Log, LogRepair, LogSettings, OpenLogError};
+use segment_log::{FillError, Log, LogRepair, LogSettings, OpenLogError, TermStart};
 
 use random::{damage, random};
 
@@ -23,7 +23,7 @@ struct Original {
     settings: LogSettings,
     first: u64,
     purged: Option<(LogId, Offset)>,
-    terms: Vec<(Term, LogIndex, Offset)>,
+    terms: Vec<TermStart>,
     entries: Vec<Batch>,
     files: BTreeMap<String, Vec<u8>>,
     /// Entries below this must be durable.

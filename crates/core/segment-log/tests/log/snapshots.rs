@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use model::batch::Batch;
-use model::{LogIndex, Offset, Term};
-use segment_log::LogSettings;
+use model::{LogIndex, Offset};
 use segment_log::disk::SimulatedDisk;
+use segment_log::{LogSettings, TermStart};
 
 use crate::harness::{
     directory, entries, fill, first_file, id, ignore, open, overwrite, path, records,
@@ -18,7 +18,7 @@ struct PurgedLog {
     disk: SimulatedDisk,
     /// All entries, as they were before the purge.
     whole: Vec<Batch>,
-    terms: Vec<(Term, LogIndex, Offset)>,
+    terms: Vec<TermStart>,
 }
 
 /// A log whose first entries are deleted.
@@ -48,7 +48,7 @@ fn begin(
     disk: &SimulatedDisk,
     start: Option<u64>,
     whole: &[Batch],
-    terms: &[(Term, LogIndex, Offset)],
+    terms: &[TermStart],
 ) -> Result<(), String> {
     let directory = try_directory(disk.mount()).ok_or("the directory does not open")?;
     let repair = directory.open_for_repair(path(), small_segments(), &suspects());

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 
 use amqp_wire::AmqpMethod;
-use queue_service::{PublishTicket, QueueError};
+use queue_service::{PublishHandle, QueueError};
 
 use crate::client::AmqpClient;
 use crate::fault::{AmqpFault, PUBLISH_IDS};
@@ -17,7 +17,7 @@ const PENDING_MAX: usize = 32 << 10;
 const IDLE_CAPACITY: usize = 4;
 
 pub(super) enum PublishProgress {
-    Storing(PublishTicket),
+    Storing(PublishHandle),
     /// The message needs no storing.
     Done,
     Failed(Box<QueueError>),
@@ -69,11 +69,11 @@ impl PendingPublishes {
         let Some((number, progress)) = self.pending.front() else {
             return pending().await;
         };
-        if let PublishProgress::Storing(ticket) = progress
-            && ticket.outcome().is_none()
+        if let PublishProgress::Storing(handle) = progress
+            && handle.outcome().is_none()
         {
             // `report` reads the outcome.
-            let _ = Box::pin(ticket.wait()).await;
+            let _ = Box::pin(handle.wait()).await;
         }
         if number.is_some() {
             client.output.room(channel).await;
@@ -157,7 +157,7 @@ impl PendingPublishes {
 impl PublishProgress {
     fn outcome(&self) -> Option<Result<(), QueueError>> {
         match self {
-            Self::Storing(ticket) => ticket.outcome(),
+            Self::Storing(handle) => handle.outcome(),
             Self::Done => Some(Ok(())),
             Self::Failed(error) => Some(Err(QueueError::clone(error))),
         }

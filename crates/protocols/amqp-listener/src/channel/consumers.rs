@@ -8,7 +8,9 @@ use std::task::{Context, Poll, ready};
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::task::AtomicWaker;
 use model::access::QuotaKey;
-use queue_service::{ConsumerDetails, HeldMessages, ListedConsumer, QueueError, QueueStorage};
+use queue_service::{
+    ConsumerChannel, ConsumerDetails, HeldMessages, ListedConsumer, QueueError, QueueStorage,
+};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 
@@ -185,7 +187,10 @@ impl AmqpConsumer {
             }
         };
         let details = ConsumerDetails {
-            channel: Some((client.owner.connection, channel)),
+            channel: Some(ConsumerChannel {
+                connection: client.owner.connection,
+                channel,
+            }),
             name: source.consumer.as_deref().unwrap_or_default().to_owned(),
             user: client.user.clone(),
             host: client.session.lock().host(),

@@ -14,8 +14,8 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use queue_service::{
-    LeaseFault, MessageLease, QueueDefinition, QueueError, QueueService, SessionLosses,
-    SettleTicket, Settlement,
+    LeaseFault, LeaseSettlement, MessageLease, QueueDefinition, QueueError, QueueService,
+    SessionLosses, Settlement, SettlementHandle,
 };
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -29,9 +29,6 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The least time between two searches for a timeout, per held delivery. It bounds their share of the core.
 const SEARCH_PAUSE: Duration = Duration::from_micros(1);
-
-/// Leases of one queue that end in the same way.
-pub(super) type LeaseSettlement = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
 
 /// A consumer or a `basic.get`. Each of its held deliveries has one reference to it.
 pub(super) struct DeliverySource {
@@ -164,15 +161,15 @@ impl HeldDeliveries {
     /// Passes the gathered settlements to the broker.
     pub(super) fn submit(&mut self) {
         let frees_prefetch = mem::take(&mut self.frees_prefetch);
-        for (queue, leases, how) in mem::take(&mut self.unsubmitted) {
+        for LeaseSettlement { queue, leases, how } in mem::take(&mut self.unsubmitted) {
             let (queues, how) = (self.client.queues().clone(), self.counted(&queue, how));
-            let ticket = match (&leases[..], how) {
+            let handle = match (&leases[..], how) {
                 ([one], Settlement::Accept) if !frees_prefetch => {
                     queues.accept_lingering(&queue, *one)
                 }
                 _ => queues.settle(&queue, &leases, how),
             };
-            let applied = apply(queues, ticket, (queue, leases, how));
+            let applied = apply(queues, handle, LeaseSettlement { queue, leases, how });
             self.submitted.push(Box::pin(applied));
         }
     }
@@ -329,18 +326,14 @@ impl HeldDeliveries {
 /// a message that it was to remove has returned to its queue.
 async fn apply(
     queues: Arc<QueueService>,
-    mut ticket: SettleTicket,
-    (queue, leases, how): LeaseSettlement,
+    mut handle: SettlementHandle,
+    settlement: LeaseSettlement,
 ) -> Result<(), AmqpFault> {
+    let LeaseSettlement { queue, leases, how } = settlement;
     let mut removes = matches!(how, Settlement::Accept | Settlement::Reject);
     loop {
-        match ticket.wait().await {
-            Ok(faults)
-                if removes
-                    && faults
-                        .iter()
-                        .any(|(_, _, fault)| *fault == LeaseFault::Ended) =>
-            {
+        match handle.wait().await {
+            Ok(faults) if removes && faults.iter().any(|it| it.fault == LeaseFault::Ended) => {
                 return Err(lost_lease(&queue));
             }
             Err(QueueError::Unavailable { .. } | QueueError::OutcomeUnknown { .. }) => {}
@@ -351,7 +344,7 @@ async fn apply(
         // An earlier attempt to reject may have ended the lease itself, and left a dead letter.
         removes = how == Settlement::Accept;
         sleep(RETRY_INTERVAL).await;
-        ticket = queues.settle(&queue, &leases, how);
+        handle = queues.settle(&queue, &leases, how);
     }
 }
 
@@ -371,10 +364,12 @@ fn add_settlement(
         return;
     };
     let mut newest_first = settlements.iter_mut().rev();
-    match newest_first
-        .find(|(other, _, other_how)| other.number == queue.number && *other_how == how)
-    {
-        Some((_, leases, _)) => leases.push(lease),
-        None => settlements.push((queue.clone(), vec![lease], how)),
+    match newest_first.find(|other| other.queue.number == queue.number && other.how == how) {
+        Some(settlement) => settlement.leases.push(lease),
+        None => settlements.push(LeaseSettlement {
+            queue: queue.clone(),
+            leases: vec![lease],
+            how,
+        }),
     }
 }

@@ -7,8 +7,8 @@ use amqp_wire::{AmqpMethod, FieldTable, ReplyCode};
 use broker::Caller;
 use model::access::{Operation, QuotaKey};
 use queue_service::{
-    BindingTarget, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError, QueuePath,
-    QueueRights, TopologyChange, TopologyError, TopologyErrorKind,
+    BindingTarget, ExchangeBinding, QueueDeclaration, QueueDeclared, QueueDefinition, QueueError,
+    QueuePath, QueueRights, TopologyChange, TopologyError, TopologyErrorKind,
 };
 
 use super::consumer_arguments::{CONSUMER_TIMEOUT, millis};
@@ -52,11 +52,14 @@ impl AmqpChannel {
             let queue = self.client.queue_path(wanted.name);
             return Err(QueueError::Deleted { queue }.into());
         }
-        let (queue, is_new) = if wanted.is_passive {
+        let QueueDeclared { queue, is_new } = if wanted.is_passive {
             let found = self.usable_queue(caller, Operation::Describe, wanted.name);
             let queue = found.await??;
             self.client.queues().touch_queue(&queue);
-            (queue, false)
+            QueueDeclared {
+                queue,
+                is_new: false,
+            }
         } else {
             self.create_queue(caller, &wanted).await?
         };
@@ -173,7 +176,7 @@ impl AmqpChannel {
         &mut self,
         caller: &Caller,
         wanted: &DeclareQueueArguments<'_>,
-    ) -> Result<(Arc<QueueDefinition>, bool), AmqpFault> {
+    ) -> Result<QueueDeclared, AmqpFault> {
         let mut path = self.client.queue_path(wanted.name);
         if path.name.starts_with("amq.") {
             let text = format!(
@@ -197,10 +200,10 @@ impl AmqpChannel {
         let is_audited = !is_temporary(&declaration);
         let unused = declaration.unused_arguments();
         let declared = self.declare_with_timeout(declaration).await;
-        if is_audited && !matches!(declared, Ok((_, false))) {
+        if is_audited && !matches!(declared, Ok(QueueDeclared { is_new: false, .. })) {
             audit(caller, &declared, format_args!("declared {path}"));
         }
-        let (queue, is_new) = declared?;
+        let QueueDeclared { queue, is_new } = declared?;
         self.client.log_unused("queue.declare", &path, &unused);
         if is_new {
             self.client.declared.lock().watch(&queue);
@@ -208,20 +211,21 @@ impl AmqpChannel {
         if is_new && queue.own_topic().is_some() {
             self.client.throttle(QuotaKey::TopicChanges, 1).await;
         }
-        Ok((queue, is_new))
+        Ok(QueueDeclared { queue, is_new })
     }
 
     /// If the queue exists with another `x-consumer-timeout`, the declared one applies to this connection.
     async fn declare_with_timeout(
         &mut self,
         mut declaration: QueueDeclaration,
-    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
+    ) -> Result<QueueDeclared, QueueError> {
         let queues = self.client.queues();
         let timeout = declaration.arguments.get(CONSUMER_TIMEOUT);
         let Some(timeout) = timeout.as_ref().and_then(millis) else {
             return queues.declare_queue(declaration).await;
         };
-        let (queue, is_new) = match queues.declare_queue(declaration.clone()).await {
+        let QueueDeclared { queue, is_new } = match queues.declare_queue(declaration.clone()).await
+        {
             Err(QueueError::Topology(error)) if error.kind == TopologyErrorKind::Inequivalent => {
                 declaration.arguments = declaration.arguments.without(CONSUMER_TIMEOUT);
                 queues.declare_queue(declaration).await?
@@ -234,7 +238,7 @@ impl AmqpChannel {
             true => timeouts.remove(&queue.number),
             false => timeouts.insert(queue.number, timeout),
         };
-        Ok((queue, is_new))
+        Ok(QueueDeclared { queue, is_new })
     }
 
     /// An empty name stands for the channel's last declared queue.

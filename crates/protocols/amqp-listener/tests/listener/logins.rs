@@ -36,7 +36,7 @@ async fn a_failed_login_is_explained_only_to_a_client_that_has_the_capability() 
         client.log_in(mechanism, response).await;
         assert_eq!(client.refusal().await.code, code, "{response:?}");
     }
-    let (findings, _) = stage.broker.findings();
+    let findings = stage.broker.findings().findings;
     let failed = findings
         .iter()
         .filter(|one| one.kind == FindingKind::FailedLogin);

@@ -220,7 +220,7 @@ async fn dead_letters_through_the_default_exchange_wait_for_their_declarers_righ
             false => ("q", Q, "allow app write --queue q"),
         };
         eventually(async || {
-            let findings = stage.broker.findings().0;
+            let findings = stage.broker.findings().findings;
             findings.iter().any(|it| it.remedy.ends_with(remedy))
         })
         .await;

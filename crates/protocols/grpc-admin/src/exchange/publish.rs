@@ -9,7 +9,7 @@ use grpc_api::queue::listing::refresh_vhost;
 use model::access::{Operation, Principal, QuotaKey, Resource};
 use prost::Message as _;
 use queue_service::{
-    AmqpMessage, ExchangePath, Publication, PublishTicket, QueueError, QueueRights,
+    AmqpMessage, ExchangePath, Publication, PublishHandle, QueueError, QueueRights,
 };
 use rpc::{InvalidField, v1};
 
@@ -43,14 +43,14 @@ impl ExchangeService {
             self.known_exchange(&path)?;
         }
         let mut names_left = NAME_BYTES_MAX;
-        let mut pending: Vec<(v1::PublishResult, Option<PublishTicket>)> = Vec::new();
+        let mut pending: Vec<(v1::PublishResult, Option<PublishHandle>)> = Vec::new();
         for entry in request.messages {
             let mut result = v1::PublishResult::default();
             let routed = self.route(caller, &path, entry).await.and_then(|found| {
                 let fits = self.queues.check_queue_memory(&found);
                 fits.map(|()| found).map_err(rpc_errors::queue)
             });
-            let ticket = match routed {
+            let handle = match routed {
                 Ok(publications) => {
                     result = reached(caller, &publications, &mut names_left);
                     Some(self.queues.publish(&publications).await)
@@ -60,18 +60,18 @@ impl ExchangeService {
                     None
                 }
             };
-            pending.push((result, ticket));
+            pending.push((result, handle));
         }
         // Clients repeat a refused call at another broker, but not its refused entries.
         if let Some(reason) = self.queues.cut_off_reason().map(str::to_owned)
-            && pending.iter().all(|(_, ticket)| ticket.is_none())
+            && pending.iter().all(|(_, handle)| handle.is_none())
         {
             return Err(rpc_errors::queue(QueueError::Unavailable { reason }));
         }
         let mut results = Vec::with_capacity(pending.len());
-        for (mut result, ticket) in pending {
-            if let Some(ticket) = ticket {
-                result.error = ticket.wait().await.err().map(rpc_errors::queue);
+        for (mut result, handle) in pending {
+            if let Some(handle) = handle {
+                result.error = handle.wait().await.err().map(rpc_errors::queue);
             }
             results.push(result);
         }

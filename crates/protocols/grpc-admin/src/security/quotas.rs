@@ -1,6 +1,6 @@
 //! Sets and lists quotas.
 
-use broker::AccessChange;
+use broker::{AccessChange, ListedQuota};
 use grpc_api::access::GrpcCaller;
 use model::access::QuotaChange;
 use rpc::v1;
@@ -23,7 +23,7 @@ impl SecurityService {
         _: &GrpcCaller,
         _: v1::ListQuotasRequest,
     ) -> Result<v1::ListQuotasResponse, v1::Error> {
-        let quota = |(entity, key, rate)| {
+        let quota = |ListedQuota { entity, key, rate }| {
             let rate = Some(rate);
             v1::Quota::from(&QuotaChange { entity, key, rate })
         };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker::AccessChange;
+use broker::{AccessChange, SecurityFindings};
 use futures_util::future::join_all;
 use grpc_api::access::GrpcCaller;
 use grpc_api::forward::Forwarder;
@@ -65,7 +65,7 @@ impl SecurityService {
         _: v1::GetReportRequest,
     ) -> Result<v1::GetReportResponse, v1::Error> {
         let here = self.broker.settings().identity.broker;
-        let (findings, dropped) = self.broker.findings();
+        let SecurityFindings { findings, dropped } = self.broker.findings();
         let mut report = v1::GetReportResponse {
             closed: self.broker.is_closed(),
             findings: (findings.iter())

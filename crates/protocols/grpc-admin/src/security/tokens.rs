@@ -50,7 +50,7 @@ impl SecurityService {
         let tokens = self.broker.tokens(user.transpose()?.as_ref());
         Ok(v1::ListTokensResponse {
             tokens: (tokens.iter())
-                .map(|(record, is_session)| token(record, *is_session))
+                .map(|listed| token(&listed.record, listed.is_session))
                 .collect(),
         })
     }

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
-    Broker, FetchParams, FetchPermit, FollowedPartitions, PartitionFetch, PartitionReader,
+    Broker, FetchParams, FetchPermit, FollowedOutput, FollowedPartitions, PartitionFetch,
+    PartitionReader,
 };
 use futures_util::{Stream, StreamExt, stream};
 use model::Offset;
@@ -254,7 +255,10 @@ impl SubscriptionTask {
             bytes_min: 1,
             bytes_max: Some(bytes_max),
         };
-        let (keys, answer) = {
+        let FollowedOutput {
+            keys,
+            output: answer,
+        } = {
             let mut fetch = pin!(reader.fetch_followed(&request, false));
             loop {
                 tokio::select! {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker::{Broker, FetchOffsets, GroupError};
+use broker::{Broker, FetchOffsets, GroupError, StableOffsets};
 use rpc::v1;
 use tokio::time::{Instant, sleep};
 
@@ -24,7 +24,10 @@ pub(super) async fn offsets(
 ) -> Result<v1::FetchOffsetsResponse, GroupError> {
     // Half of a short deadline, so that the response arrives in time.
     let end = Instant::now() + deadline.cap(2 * WAIT_MAX) / 2;
-    let (first, mut pending) = broker.stable_offsets(request.clone()).await?;
+    let StableOffsets {
+        committed: first,
+        mut pending,
+    } = broker.stable_offsets(request.clone()).await?;
     if pending.is_empty() {
         return Ok(responses::offsets(first));
     }
@@ -40,9 +43,9 @@ pub(super) async fn offsets(
             group: request.group.clone(),
             partitions: Some(pending.iter().cloned().collect()),
         };
-        let (newer, unstable) = broker.stable_offsets(again).await?;
-        found.extend(newer);
-        pending.retain(|of| unstable.contains(of));
+        let newer = broker.stable_offsets(again).await?;
+        found.extend(newer.committed);
+        pending.retain(|of| newer.pending.contains(of));
     }
     let found: Vec<_> = match request.partitions {
         Some(asked) => asked

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use model::access::Operation;
-use queue_service::QueueRights;
 use queue_service::{QueueDeclaration, QueueDefinition, QueueService, WantedStorage};
+use queue_service::{QueueDeclared, QueueRights};
 use rpc::{Reason, v1};
 
 use super::arguments::RequestedArguments;
@@ -33,10 +33,14 @@ impl QueueRpcService {
         }
         let change = caller.begin_change(format!("created {}", audited(&declaration)));
         let declared = self.queues.declare_queue(declaration).await;
-        let change = change.unless(matches!(declared, Ok((_, false))));
-        let (queue, created) = change.finish_with(declared.map_err(rpc_errors::queue))?;
+        let change = change.unless(matches!(declared, Ok(QueueDeclared { is_new: false, .. })));
+        let QueueDeclared { queue, is_new } =
+            change.finish_with(declared.map_err(rpc_errors::queue))?;
         let queue = Some(describe::info(&queue, None));
-        Ok(v1::CreateQueueResponse { queue, created })
+        Ok(v1::CreateQueueResponse {
+            queue,
+            created: is_new,
+        })
     }
 
     pub(super) async fn remove(

@@ -3,7 +3,7 @@
 use model::Offset;
 use model::access::{Operation, QuotaKey};
 use prost::Message as _;
-use queue_service::{AmqpMessage, ImportPosition};
+use queue_service::{AmqpMessage, ImportPosition, ImportProgress, SourcePosition};
 use rpc::{InvalidField, v1};
 
 use super::{QueueRpcService, fields};
@@ -36,12 +36,13 @@ impl QueueRpcService {
                 properties: entry.properties,
                 body: entry.body,
             };
-            (
-                message,
-                entry.source_offset.map(|offset| (offset, entry.checksum)),
-            )
+            let position = entry.source_offset.map(|offset| SourcePosition {
+                offset,
+                checksum: entry.checksum,
+            });
+            (message, position)
         });
-        let (stored, outcome) = self
+        let ImportProgress { stored, outcome } = self
             .queues
             .import_messages(&queue, messages.collect(), &request.source)
             .await;
@@ -65,7 +66,9 @@ impl QueueRpcService {
             request.before.map(Offset::new),
         );
         let (source_offset, before, checksum) = match found.await.map_err(rpc_errors::queue)? {
-            ImportPosition::Found(offset, checksum) => (Some(offset), None, checksum),
+            ImportPosition::Found(SourcePosition { offset, checksum }) => {
+                (Some(offset), None, checksum)
+            }
             ImportPosition::Before(offset) => (None, Some(offset.get()), 0),
             ImportPosition::Missing => (None, None, 0),
         };

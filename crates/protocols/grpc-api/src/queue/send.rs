@@ -24,23 +24,23 @@ impl QueueRpcService {
         fields::check_entries("messages", &request.messages)?;
         caller.check_debt(QuotaKey::ProduceBytes)?;
         caller.charge(QuotaKey::ProduceBytes, || request.encoded_len());
-        let mut tickets = Vec::with_capacity(request.messages.len());
+        let mut handles = Vec::with_capacity(request.messages.len());
         for entry in request.messages {
             let checked = publication(&queue, entry).map(|one| [one]).and_then(|one| {
                 let fits = self.queues.check_queue_memory(&one);
                 fits.map(|()| one).map_err(rpc_errors::queue)
             });
-            tickets.push(match checked {
+            handles.push(match checked {
                 Ok(publication) => Ok(self.queues.publish(&publication).await),
                 Err(error) => Err(error),
             });
         }
-        let mut results = Vec::with_capacity(tickets.len());
+        let mut results = Vec::with_capacity(handles.len());
         let mut unavailable = 0;
-        for ticket in tickets {
-            let error = match ticket {
-                Ok(ticket) => {
-                    let error = ticket.wait().await.err();
+        for handle in handles {
+            let error = match handle {
+                Ok(handle) => {
+                    let error = handle.wait().await.err();
                     unavailable +=
                         usize::from(matches!(error, Some(QueueError::Unavailable { .. })));
                     error.map(rpc_errors::queue)

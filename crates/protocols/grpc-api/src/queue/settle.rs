@@ -6,7 +6,8 @@ use std::sync::Arc;
 use model::PartitionIndex;
 use model::access::Operation;
 use queue_service::{
-    LeaseFault, MessageId, MessageLease, QueueDefinition, SettleTicket, Settlement,
+    LeaseFault, MessageId, MessageLease, QueueDefinition, Settlement, SettlementFault,
+    SettlementHandle,
 };
 use rpc::{InvalidField, Reason, v1};
 
@@ -21,7 +22,7 @@ pub(super) struct PendingSettlement {
     queue: Arc<QueueDefinition>,
     results: Vec<v1::LeaseResult>,
     /// One per partition, since each can fail alone.
-    tickets: Vec<(PartitionLeases, SettleTicket)>,
+    handles: Vec<(PartitionLeases, SettlementHandle)>,
 }
 
 impl QueueRpcService {
@@ -96,7 +97,7 @@ impl QueueRpcService {
         let partitions = by_partition(queue, &mut results).into_values();
         Ok(PendingSettlement {
             queue: Arc::clone(queue),
-            tickets: partitions.map(submit).collect(),
+            handles: partitions.map(submit).collect(),
             results,
         })
     }
@@ -157,8 +158,8 @@ fn by_partition(
 
 impl PendingSettlement {
     pub(super) async fn results(mut self) -> Vec<v1::LeaseResult> {
-        for (leases, ticket) in self.tickets {
-            let faults = match ticket.wait().await.map_err(rpc_errors::queue) {
+        for (leases, handle) in self.handles {
+            let faults = match handle.wait().await.map_err(rpc_errors::queue) {
                 Ok(faults) => faults,
                 Err(error) => {
                     for (at, _) in leases.values() {
@@ -167,7 +168,12 @@ impl PendingSettlement {
                     continue;
                 }
             };
-            for (_, run, fault) in faults {
+            for SettlementFault {
+                messages: run,
+                fault,
+                ..
+            } in faults
+            {
                 let from_first = leases.range(run.first..);
                 let in_run =
                     from_first.take_while(|(id, _)| id.0 - run.first.0 < u64::from(run.count));

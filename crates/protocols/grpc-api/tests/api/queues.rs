@@ -194,8 +194,11 @@ async fn an_amqp_client_can_redeclare_it_as_a_plain_durable_queue() {
         arguments: Default::default(),
         share_group: None,
     };
-    let (queue, is_new) = stage.queues.declare_queue(declaration).await.unwrap();
-    assert_eq!((is_new, queue.settings.failures_max), (false, Some(5)));
+    let declared = stage.queues.declare_queue(declaration).await.unwrap();
+    assert_eq!(
+        (declared.is_new, declared.queue.settings.failures_max),
+        (false, Some(5))
+    );
 }
 
 #[tokio::test]

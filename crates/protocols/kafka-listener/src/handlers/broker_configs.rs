@@ -150,7 +150,7 @@ fn settings(call: &KafkaRequestContext) -> impl Iterator<Item = Shown> {
         (
             "default.replication.factor",
             INT,
-            call.broker.topic_defaults().0.to_string(),
+            call.broker.topic_defaults().replication_factor.to_string(),
         ),
         ("delete.topic.enable", BOOLEAN, true.to_string()),
         ("fetch.max.bytes", INT, broker.fetch_bytes_max.to_string()),
@@ -193,7 +193,7 @@ fn topic_defaults(call: &KafkaRequestContext) -> impl Iterator<Item = Shown> {
         "min.insync.replicas",
         "unclean.leader.election.enable",
     ];
-    let defaults = call.broker.topic_defaults().1.into_iter();
+    let defaults = call.broker.topic_defaults().configs.into_iter();
     defaults.filter_map(move |config| {
         let name = setting_of(config.name);
         let is_setting = name != config.name || same_name.contains(&config.name);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::ListedQuota;
 use kafka_wire::messages::describe_client_quotas::{
     ClientQuotaComponent, ClientQuotaValue, DescribeClientQuotasEntry, DescribeClientQuotasRequest,
     DescribeClientQuotasResponse,
@@ -57,7 +58,7 @@ fn describe(
         None => !request.strict || name.is_none(),
     };
     let mut by_entity: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (entity, key, rate) in call.broker.quotas() {
+    for ListedQuota { entity, key, rate } in call.broker.quotas() {
         if matches(filters.user.as_ref(), entity.user.as_ref())
             && matches(filters.client_id.as_ref(), entity.client_id.as_ref())
         {

@@ -56,7 +56,7 @@ pub(super) fn to_remove(
     mut remove: BTreeSet<String>,
     call: &KafkaRequestContext,
 ) -> BTreeSet<String> {
-    let known = call.broker.topic_defaults().1;
+    let known = call.broker.topic_defaults().configs;
     remove.retain(|name| known.iter().any(|config| config.name == name));
     remove
 }

@@ -4,7 +4,7 @@ pub(super) mod librdkafka;
 
 use std::collections::{BTreeMap, HashSet};
 
-use broker::{CommittedOffset, FetchOffsets};
+use broker::{CommittedOffset, FetchOffsets, StableOffsets};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -209,7 +209,7 @@ async fn find(
         named
     });
     let request = FetchOffsets { group, partitions };
-    let (committed, unstable) = match lookup.forwards_until {
+    let StableOffsets { committed, pending } = match lookup.forwards_until {
         Some(deadline) => librdkafka::stable_offsets(request, deadline, call).await?,
         None => {
             (call.broker.stable_offsets(request).await).map_err(|error| failure::group(&error))?
@@ -217,7 +217,7 @@ async fn find(
     };
     for ((topic, partition), kept) in committed {
         let named = (topic.clone(), partition);
-        let shown = match lookup.requires_stable && unstable.contains(&named) {
+        let shown = match lookup.requires_stable && pending.contains(&named) {
             true => blank(
                 numbers::wire_partition(partition),
                 ErrorCode::UnstableOffsetCommit,

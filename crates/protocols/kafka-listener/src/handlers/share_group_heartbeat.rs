@@ -9,7 +9,8 @@ use kafka_wire::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use model::access::Operation;
-use model::{MemberId, TopicId, TopicName};
+use model::{MemberId, TopicName};
+use queue_service::AssignedTopic;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -77,9 +78,9 @@ async fn answer(
     };
     let assigned = call.queues.heartbeat_share_group(heartbeat).await;
     let assigned = assigned.map_err(refused)?;
-    let topic = |(id, count): (TopicId, u32)| TopicPartitions {
-        topic_id: *id.as_bytes(),
-        partitions: (0..count.cast_signed()).collect(),
+    let topic = |topic: AssignedTopic| TopicPartitions {
+        topic_id: *topic.id.as_bytes(),
+        partitions: (0..topic.partition_count.cast_signed()).collect(),
     };
     let assignment = Assignment {
         topic_partitions: assigned.topics.into_iter().map(topic).collect(),

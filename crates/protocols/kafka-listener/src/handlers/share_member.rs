@@ -7,7 +7,7 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::share_acknowledge::{AcknowledgeTopic, AcknowledgementBatch};
 use model::access::Operation;
 use model::{MemberId, TopicId};
-use queue_service::{OwnerTag, QueueDefinition, SettleTicket, SharePartition, share_owner};
+use queue_service::{OwnerTag, QueueDefinition, SettlementHandle, SharePartition, share_owner};
 
 use super::acknowledgements::AcknowledgementReader;
 use crate::call::KafkaRequestContext;
@@ -29,7 +29,7 @@ pub(super) struct ShareMember<'a> {
 
 /// Acknowledgements that are on their way to the partitions' logs.
 pub(super) struct PendingAcknowledgements(
-    Vec<(WirePartition, Result<Vec<SettleTicket>, KafkaRefusal>)>,
+    Vec<(WirePartition, Result<Vec<SettlementHandle>, KafkaRefusal>)>,
 );
 
 impl<'a> ShareMember<'a> {
@@ -135,7 +135,7 @@ impl<'a> ShareMember<'a> {
         at: WirePartition,
         batches: &[AcknowledgementBatch],
         reader: &mut AcknowledgementReader,
-    ) -> Result<Vec<SettleTicket>, KafkaRefusal> {
+    ) -> Result<Vec<SettlementHandle>, KafkaRefusal> {
         let SharePartition { queue, partition } = self.partition(at)?;
         let settlements = (reader.read(batches, queue.lease)).map_err(KafkaRefusal::invalid)?;
         let settle = |(how, runs)| self.call.queues.settle_runs(&queue, partition, runs, how);
@@ -153,8 +153,8 @@ impl PendingAcknowledgements {
     /// Each partition's first error. Its other valid acknowledgements have taken effect.
     pub(super) async fn errors(self) -> BTreeMap<WirePartition, KafkaRefusal> {
         let mut errors = BTreeMap::new();
-        for (at, tickets) in self.0 {
-            if let Err(refusal) = settled(tickets).await {
+        for (at, handles) in self.0 {
+            if let Err(refusal) = settled(handles).await {
                 errors.entry(at).or_insert(refusal);
             }
         }
@@ -162,14 +162,14 @@ impl PendingAcknowledgements {
     }
 }
 
-async fn settled(tickets: Result<Vec<SettleTicket>, KafkaRefusal>) -> Result<(), KafkaRefusal> {
+async fn settled(handles: Result<Vec<SettlementHandle>, KafkaRefusal>) -> Result<(), KafkaRefusal> {
     let mut outcome = Ok(());
-    for ticket in tickets? {
-        let faults = ticket.wait().await?;
-        if let Some((_, run, _)) = faults.first() {
+    for handle in handles? {
+        let faults = handle.wait().await?;
+        if let Some(fault) = faults.first() {
             let reason = format!(
                 "the member does not hold offset {}: its lock has expired, or it was acknowledged before",
-                run.first
+                fault.messages.first
             );
             outcome = Err(KafkaRefusal::new(ErrorCode::InvalidRecordState, reason));
         }

@@ -104,12 +104,12 @@ impl ServedLog {
             });
             // Skip offsets without records. Only a topic has such gaps, and in a topic a message's id is its offset.
             if let Some(next) = next.as_mut().filter(|_| messages.is_empty())
-                && let Ok((end, _)) = self
+                && let Ok(end) = self
                     .partition
-                    .pass_gap(&self.service.broker, isolation, Offset::new(next.id.0))
+                    .skip_gap(&self.service.broker, isolation, Offset::new(next.id.0))
                     .await
             {
-                next.id = next.id.max(MessageId(end.get()));
+                next.id = next.id.max(MessageId(end.offset.get()));
             }
             let reply = LeaderReply::Peeked(messages, next);
             return Ok(LeaderAnswer { reply, records });

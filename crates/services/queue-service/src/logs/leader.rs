@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use broker::{Explain, LocalPartition, PartitionError};
+use broker::{BrokerHeadroom, Explain, LocalPartition, PartitionError};
 use model::batch::Batch;
 use model::{SpacePriority, Term, Timestamp};
 use parking_lot::Mutex;
@@ -114,7 +114,7 @@ impl ServedLog {
     pub(super) fn lead(&self) -> Arc<LedLog> {
         let group = &self.partition.group;
         let mut all = self.service.queue_logs.led.lock();
-        let (_, term) = group.leader();
+        let term = group.leader().term;
         if let Some(led) = all.get(&self.id.key())
             && led.term == term
             && Arc::ptr_eq(&led.served.partition, &self.partition)
@@ -252,8 +252,10 @@ impl LedLog {
         let batch = write.batch;
         let priority = write.priority;
         let bytes = (command.len() + batch.as_ref().map_or(0, Batch::total_bytes)) as u64;
-        if let Some((follower, left)) =
-            broker.short_follower(group, priority, bytes, batch.is_some())
+        if let Some(BrokerHeadroom {
+            broker: follower,
+            bytes: left,
+        }) = broker.short_follower(group, priority, bytes, batch.is_some())
         {
             return Err(LeaderFault::NoSpace(format!(
                 "a queue's log needs {bytes} bytes of disk on broker {follower}, {left} are left; delete data or enlarge the disk"

@@ -182,8 +182,8 @@ pub(super) async fn run(led: &LedLog) {
 /// Whether a replica's disk is so full that publishers are paused, or soon will be.
 fn is_low_on_disk(led: &LedLog) -> bool {
     let voters = led.served.partition.group.members().voters;
-    let (_, headroom) = led.served.service.broker.least_headroom(&voters);
-    headroom < 2 * PAUSE_HEADROOM_BYTES
+    let headroom = led.served.service.broker.least_headroom(&voters);
+    headroom.bytes < 2 * PAUSE_HEADROOM_BYTES
 }
 
 fn next_step(led: &LedLog, history: &mut SpaceHistory, is_low_on_disk: bool) -> SpaceStep {

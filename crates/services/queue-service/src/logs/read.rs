@@ -52,10 +52,10 @@ impl QueueService {
         isolation: Isolation,
         from: Offset,
     ) {
-        if let Ok((end, _)) = partition.pass_gap(&self.broker, isolation, from).await
-            && end > from
+        if let Ok(end) = partition.skip_gap(&self.broker, isolation, from).await
+            && end.offset > from
         {
-            let pass = QueueOperation::PassGap(from..end);
+            let pass = QueueOperation::PassGap(from..end.offset);
             self.queue_link(log).submit_as_is(queue, pass);
         }
     }
@@ -323,9 +323,9 @@ impl ServedLog {
             // Skip the rest of the gap. If that fails, the next fetch reports the error.
             next = self
                 .partition
-                .pass_gap(&self.service.broker, ReadCommitted, next)
+                .skip_gap(&self.service.broker, ReadCommitted, next)
                 .await
-                .map_or(next, |(end, _)| end);
+                .map_or(next, |end| end.offset);
         }
         Ok(LeaderAnswer {
             reply: LeaderReply::Offset(next),

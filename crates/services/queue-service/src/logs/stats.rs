@@ -290,12 +290,12 @@ impl LedLog {
             return last;
         }
         let from = last.map_or(start, |it| it.reached);
-        let (reached, header) = self.served.partition.pass_hot_gap(isolation, from);
-        let time = header.map(|it| it.base_timestamp());
+        let end = self.served.partition.skip_hot_gap(isolation, from);
+        let time = end.header.map(|it| it.base_timestamp());
         let search = WindowSearch {
             start,
             isolation,
-            reached,
+            reached: end.offset,
             time,
         };
         if last.is_none() && self.is_over(&search) {
@@ -309,16 +309,16 @@ impl LedLog {
     async fn search_on_disk(&self, queue: QueueNumber, mut search: WindowSearch) -> WindowSearch {
         let partition = &self.served.partition;
         if !self.is_over(&search)
-            && let Ok((reached, header)) = partition
-                .pass_gap(
+            && let Ok(end) = partition
+                .skip_gap(
                     &self.served.service.broker,
                     search.isolation,
                     search.reached,
                 )
                 .await
         {
-            search.reached = reached;
-            search.time = header.map(|it| it.base_timestamp());
+            search.reached = end.offset;
+            search.time = end.header.map(|it| it.base_timestamp());
             self.window_searches.lock().insert(queue, search);
         }
         search

@@ -19,7 +19,7 @@ use broker_fixture::{PATIENCE, eventually};
 use bytes::Bytes;
 use model::PartitionIndex;
 use queue_service::{
-    AmqpMessage, ConsumerTerms, FieldTable, FieldValue, LeaseTerm, PublishTicket, QueueCounts,
+    AmqpMessage, ConsumerTerms, FieldTable, FieldValue, LeaseTerm, PublishHandle, QueueCounts,
     QueueDeclaration, QueueDefinition, QueueDelivery, QueuePath, QueueService, QueueStorage,
     QueueSubscription, Settlement, TakeMessages, TopologyPolicy,
 };
@@ -61,7 +61,11 @@ impl TestQueue {
     }
 
     pub(crate) async fn of(queues: &Arc<QueueService>, declaration: QueueDeclaration) -> Self {
-        let (queue, _) = queues.declare_queue(declaration).await.expect("declared");
+        let queue = queues
+            .declare_queue(declaration)
+            .await
+            .expect("declared")
+            .queue;
         let queues = queues.clone();
         Self { queues, queue }
     }
@@ -81,7 +85,7 @@ impl TestQueue {
         }
     }
 
-    pub(crate) async fn send(&self, body: &str) -> PublishTicket {
+    pub(crate) async fn send(&self, body: &str) -> PublishHandle {
         let message = AmqpMessage {
             exchange: Bytes::new(),
             routing_key: Bytes::copy_from_slice(self.queue.path().name.as_bytes()),

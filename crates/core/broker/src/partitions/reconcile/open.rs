@@ -44,7 +44,7 @@ impl ToOpen {
     /// of the founders are reachable.
     pub(super) fn is_electing(&self, broker: &Broker) -> bool {
         let has_no_leader =
-            (self.slot.open()).is_some_and(|local| local.group.leader().0.is_none());
+            (self.slot.open()).is_some_and(|local| local.group.leader().leader.is_none());
         let GroupStart::Found(founders) = self.start(broker.replica()) else {
             return false;
         };

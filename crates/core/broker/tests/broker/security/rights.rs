@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use broker::{
     AccessChange, AccessChangeError, AccessRefusal, Caller, ClientOrigin, PartitionError,
-    ProduceBatchError, SecuritySettings, UserChange, UserExpectation,
+    ProduceBatchError, SecurityFindings, SecuritySettings, UserChange, UserExpectation,
 };
 use broker_fixture::{Node, batch, eventually, name, settings, start_with};
 use model::access::Operation::{Create, Describe, Read, Write};
@@ -49,7 +49,7 @@ async fn without_a_key_or_users_all_is_allowed_and_nothing_is_reported_or_stored
     let broker = &node.broker;
     let anonymous = broker.caller(&origin(false));
     assert!(anonymous.check(Write, ORDERS).is_ok() && anonymous.check_admitted().is_ok());
-    assert_eq!(broker.findings(), (Vec::new(), 0));
+    assert_eq!(broker.findings(), SecurityFindings::default());
     change(broker, AccessChange::SetClosed(false)).await;
     let delete = AccessChange::DeleteUser(user("app"));
     let unknown = AccessChangeError::Refused(AccessRefusal::UnknownUser(user("app")));
@@ -72,7 +72,7 @@ async fn an_open_cluster_reports_what_closing_then_refuses() {
     for kind in [FindingKind::Anonymous, FindingKind::Plaintext] {
         assert_eq!(findings(broker, kind), [("kafka".to_owned(), 1)]);
     }
-    let first = broker.findings().0.remove(0);
+    let first = broker.findings().findings.remove(0);
     assert_eq!(first.host, "192.0.2.1".parse().ok());
     assert_eq!(
         first.remedy,

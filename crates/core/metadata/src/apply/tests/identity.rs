@@ -53,7 +53,7 @@ fn a_peer_is_judged_by_its_disk_its_start_and_whether_its_broker_has_left() {
             number: start,
             nonce: start,
         };
-        state.validate_peer(broker, disk, (start, epoch), ReplicaId::new(replica))
+        state.validate_peer(broker, disk, start, epoch, ReplicaId::new(replica))
     };
     assert_eq!(judge(&state, 1, 1, 7, 1), Ok(()));
     let (broker, disk) = (BrokerId::new(1), DiskId::from_bytes([1; 16]));
@@ -61,7 +61,7 @@ fn a_peer_is_judged_by_its_disk_its_start_and_whether_its_broker_has_left() {
         number: 7,
         nonce: 0,
     };
-    let copy = state.validate_peer(broker, disk, (8, epoch), ReplicaId::new(1));
+    let copy = state.validate_peer(broker, disk, 8, epoch, ReplicaId::new(1));
     assert!(
         matches!(copy, Err(MetadataRefusal::OtherCopyOfDisk { .. })),
         "a copy of the start before"

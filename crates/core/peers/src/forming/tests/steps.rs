@@ -5,10 +5,10 @@ use super::*;
 fn heard(
     machine: &mut ClusterBootstrap,
     number: u32,
-    standing: MembershipStatus,
+    status: MembershipStatus,
 ) -> Vec<BootstrapAction> {
     let view = PeerView {
-        standing,
+        status,
         initial_brokers: 3,
         answered: None,
     };
@@ -64,7 +64,7 @@ fn a_second_cluster_id_is_refused_and_reported() {
             ballot
         }]
     );
-    assert_eq!(promised.standing(), MembershipStatus::Promised(other));
+    assert_eq!(promised.status(), MembershipStatus::Promised(other));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn another_number_of_initial_brokers_is_not_promised_to() {
         },
     };
     assert_eq!(machine.step(asked).len(), 1);
-    assert_eq!(machine.standing(), MembershipStatus::Empty);
+    assert_eq!(machine.status(), MembershipStatus::Empty);
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn an_empty_broker_that_meets_a_member_asks_for_a_replica_id_and_the_next_member
 fn no_broker_joins_while_broker_0_would_found_a_cluster_by_itself() {
     let founder = |initial_brokers| {
         let view = PeerView {
-            standing: MembershipStatus::Member(ClusterMembership {
+            status: MembershipStatus::Member(ClusterMembership {
                 cluster: id(0, 0),
                 replica: ReplicaId::new(0),
                 initial_brokers: Some(1),

@@ -8,7 +8,7 @@ use grpc_api::access::GrpcCaller;
 use grpc_api::amqp_fields;
 use grpc_api::numbers::{broker_id, count};
 use model::access::{Operation, Resource};
-use queue_service::{QueueDefinition, QueueRights};
+use queue_service::{LocalConsumers, QueueDefinition, QueueRights};
 use rpc::v1;
 use tokio::time::Instant;
 
@@ -70,13 +70,14 @@ impl MonitorService {
         queue: &Arc<QueueDefinition>,
         span: v1::HistorySpan,
     ) -> v1::GetQueueSampleResponse {
-        let (consumers, total) = self.queues.local_consumers(queue, CONSUMERS_MAX).await;
-        let consumers = consumers
+        let LocalConsumers { oldest, total } =
+            self.queues.local_consumers(queue, CONSUMERS_MAX).await;
+        let consumers = oldest
             .into_iter()
             .map(|(details, load)| v1::QueueConsumerInfo {
                 broker: broker_id(self.broker.settings().identity.broker),
-                connection: details.channel.map(|(connection, _)| count(connection)),
-                channel: details.channel.map(|(_, channel)| channel.into()),
+                connection: details.channel.map(|it| count(it.connection)),
+                channel: details.channel.map(|it| it.channel.into()),
                 name: details.name,
                 user: details.user,
                 host: details.host.map(|it| it.to_string()).unwrap_or_default(),

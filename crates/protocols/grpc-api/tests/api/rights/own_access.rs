@@ -44,11 +44,11 @@ async fn the_verdicts_follow_the_rules_and_leave_no_finding() {
     .into_iter()
     .unzip();
     let app = Client::app(&stage);
-    let findings = stage.broker.findings().0.len();
+    let findings = stage.broker.findings().findings.len();
     assert_eq!(allowed(&app, queries.clone()).await.unwrap(), [false; 11]);
     set_rules(&stage, &rules).await;
     assert_eq!(allowed(&app, queries).await.unwrap(), expected);
-    assert_eq!(stage.broker.findings().0.len(), findings);
+    assert_eq!(stage.broker.findings().findings.len(), findings);
 }
 
 #[tokio::test]

@@ -135,7 +135,7 @@ async fn an_open_cluster_reports_a_subscription_that_has_lost_its_right() {
         stage
             .broker
             .findings()
-            .0
+            .findings
             .iter()
             .any(|it| it.kind == FindingKind::NotAllowed)
     };

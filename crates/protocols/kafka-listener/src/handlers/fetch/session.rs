@@ -8,7 +8,9 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use broker::{ByteShare, FetchPermit, FetchedPartition, FollowedPartitions, PartitionReader};
+use broker::{
+    ByteShare, FetchPermit, FetchedPartition, FollowedOutput, FollowedPartitions, PartitionReader,
+};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use model::Offset;
@@ -194,7 +196,10 @@ impl FetchSession {
         let call = parts.call;
         let mut outcomes = self.check(call, reader);
         let limits = limits(request, !outcomes.is_empty(), call);
-        let (keys, fetched) = reader.fetch_followed(&limits, call.can_send_files).await;
+        let FollowedOutput {
+            keys,
+            output: fetched,
+        } = reader.fetch_followed(&limits, call.can_send_files).await;
         for (key, read) in keys.into_iter().zip(fetched.partitions) {
             if let (Some(one), Some(wanted)) = (self.partitions.get(&key), reader.followed.get(key))
             {

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use broker::{Broker, FetchOffsets};
+use broker::{Broker, FetchOffsets, StableOffsets};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::OffsetFetchRequest;
 use tokio::time::{Instant, sleep, timeout_at};
-use transaction_service::{StableOffsets, offsets_from_coordinator};
+use transaction_service::offsets_from_coordinator;
 
 use super::respond;
 use crate::call::KafkaRequestContext;

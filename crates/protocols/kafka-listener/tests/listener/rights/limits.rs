@@ -37,7 +37,7 @@ async fn an_open_cluster_reports_only_the_first_refusals_of_a_request() {
     let stage = Stage::open().await;
     add_user(&stage, "app").await;
     messages(&stage, numbered).await;
-    let findings = stage.broker.findings().0.into_iter();
+    let findings = stage.broker.findings().findings.into_iter();
     let refusals = findings.filter(|finding| finding.kind == FindingKind::NotAllowed);
     assert_eq!(refusals.count(), 100);
 }

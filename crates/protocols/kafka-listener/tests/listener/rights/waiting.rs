@@ -133,7 +133,7 @@ async fn an_open_cluster_reports_a_fetch_session_that_began_before_its_first_use
         stage
             .broker
             .findings()
-            .0
+            .findings
             .iter()
             .any(|it| it.kind == FindingKind::NotAllowed)
     };
@@ -155,7 +155,7 @@ async fn a_request_in_a_fetch_session_reports_no_more_than_a_hundred_topics() {
     let id = client.ask(&opening, 12).await.session_id;
     add_user(&stage, "app").await;
     client.ask(&fetch_sessions::request((id, 1), &[]), 12).await;
-    let findings = stage.broker.findings().0;
+    let findings = stage.broker.findings().findings;
     let refusals = findings
         .iter()
         .filter(|it| it.kind == FindingKind::NotAllowed);

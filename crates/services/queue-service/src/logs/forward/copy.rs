@@ -13,7 +13,7 @@ use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout_at};
 use topology::{Publication, QueueDefinition};
 
-use crate::{PublishTicket, QueueError, QueueService};
+use crate::{PublishHandle, QueueError, QueueService};
 
 /// Resolves once a target has stored or refused its copy of a letter.
 pub(super) type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
@@ -28,7 +28,7 @@ pub(super) struct CopyAttempt {
 /// A copy that is queued for writing.
 struct QueuedCopy {
     service: Arc<QueueService>,
-    publishing: PublishTicket,
+    publishing: PublishHandle,
     /// `Some` only if the target dead-letters the messages that it refuses.
     copy: Option<Publication>,
 }

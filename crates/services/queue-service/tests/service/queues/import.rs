@@ -2,13 +2,13 @@
 
 use broker_fixture::start;
 use bytes::Bytes;
-use queue_service::{AmqpMessage, ImportPosition, QueueError};
+use queue_service::{AmqpMessage, ImportPosition, ImportProgress, QueueError, SourcePosition};
 use segment_log::disk::SimulatedDisk;
 
 use super::TestQueue;
 
 /// Messages of these sizes, from offset 0. A size is also the checksum.
-async fn import(into: &TestQueue, sizes: &[usize]) -> (usize, Result<(), QueueError>) {
+async fn import(into: &TestQueue, sizes: &[usize]) -> ImportProgress {
     let message = |(size, offset): (&usize, u64)| {
         let message = AmqpMessage {
             exchange: Bytes::new(),
@@ -16,7 +16,8 @@ async fn import(into: &TestQueue, sizes: &[usize]) -> (usize, Result<(), QueueEr
             properties: Bytes::from_static(&[0, 0]),
             body: vec![b'x'; *size].into(),
         };
-        (message, Some((offset, *size as u32)))
+        let checksum = *size as u32;
+        (message, Some(SourcePosition { offset, checksum }))
     };
     into.queues
         .import_messages(
@@ -38,7 +39,7 @@ async fn no_message_overtakes_one_for_which_the_disk_is_too_full() {
                 .await;
         }
         disk.set_capacity(16 << 20);
-        let (stored, outcome) = import(&queue, &[1, 16_000_000, 1, 1]).await;
+        let ImportProgress { stored, outcome } = import(&queue, &[1, 16_000_000, 1, 1]).await;
         assert!(
             matches!(outcome, Err(QueueError::NoSpace { .. })),
             "{kind}: {outcome:?}"
@@ -60,7 +61,8 @@ async fn a_stream_knows_its_position_also_when_a_later_message_is_refused() {
         "10000",
     )
     .await;
-    let (stored, outcome) = import(&stream, &[3_000, 3_000, 3_000, 3_000, 2, 20_000, 1]).await;
+    let ImportProgress { stored, outcome } =
+        import(&stream, &[3_000, 3_000, 3_000, 3_000, 2, 20_000, 1]).await;
     assert!(matches!(
         (stored, outcome),
         (5, Err(QueueError::TooLarge { .. }))
@@ -69,6 +71,10 @@ async fn a_stream_knows_its_position_also_when_a_later_message_is_refused() {
         .queues
         .find_import_position(&stream.queue, "old", None)
         .await;
-    assert_eq!(found, Ok(ImportPosition::Found(4, 2)));
+    let last = SourcePosition {
+        offset: 4,
+        checksum: 2,
+    };
+    assert_eq!(found, Ok(ImportPosition::Found(last)));
     node.stop().await;
 }

@@ -81,7 +81,7 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
         .queues
         .settle(&queue.queue, &leases, Settlement::Accept);
     let faults = accepted.wait().await.unwrap();
-    let ended: u32 = faults.iter().map(|(_, run, _)| run.count).sum();
+    let ended: u32 = faults.iter().map(|it| it.messages.count).sum();
     assert_eq!(ended, 22_500, "every piece reports its faults");
     node.stop().await;
 }

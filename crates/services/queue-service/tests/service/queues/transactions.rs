@@ -1,24 +1,22 @@
 //! Transactions that fail.
 
-use std::sync::Arc;
-
 use broker_fixture::{numbered, start};
 use bytes::Bytes;
 use futures_util::FutureExt;
-use queue_service::{
-    LeaseTerm, MessageLease, Publication, QueueDefinition, QueueError, Settlement,
-};
+use queue_service::{LeaseSettlement, LeaseTerm, Publication, QueueError, Settlement};
 use segment_log::disk::SimulatedDisk;
 
 use super::TestQueue;
 
-type Acceptance = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
-
 /// Publishes and takes one message.
-pub(super) async fn hold_one(queue: &TestQueue) -> Acceptance {
+pub(super) async fn hold_one(queue: &TestQueue) -> LeaseSettlement {
     queue.publish(&numbered("m", 1)).await;
     let lease = queue.take(1, LeaseTerm::Session).await[0].lease;
-    (queue.queue.clone(), vec![lease], Settlement::Accept)
+    LeaseSettlement {
+        queue: queue.queue.clone(),
+        leases: vec![lease],
+        how: Settlement::Accept,
+    }
 }
 
 pub(super) fn result_for(queue: &TestQueue, bytes: usize) -> Publication {
@@ -61,7 +59,7 @@ async fn a_transaction_with_an_ended_lease_fails_and_stores_nothing() {
     let queues = &node.queues;
     let queue = TestQueue::declare(queues, "q", &[]).await;
     let ended = hold_one(&queue).await;
-    let returned = queues.settle(&queue.queue, &ended.1, Settlement::Requeue);
+    let returned = queues.settle(&queue.queue, &ended.leases, Settlement::Requeue);
     returned.wait().await.unwrap();
     for results in [vec![result_for(&queue, 1)], Vec::new()] {
         let committed = queues.commit_queue_transaction(&results, vec![ended.clone()]);

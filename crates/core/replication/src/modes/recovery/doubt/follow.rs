@@ -197,7 +197,7 @@ fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
     let starts: Vec<LogIndex> = {
         let here = log.terms();
         let both = here.iter().chain(&summary.terms);
-        both.map(|(_, start, _)| *start).collect()
+        both.map(|start| start.index).collect()
     };
     let mut end = ends.end_index.min(summary.end);
     while let Some(last) = end.previous().filter(|last| *last >= ends.first_index) {

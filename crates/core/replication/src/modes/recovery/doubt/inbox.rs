@@ -22,7 +22,7 @@ impl GroupInbox for DoubtInbox {
         };
         let log = self.log.clone();
         process::spawn_on(&self.home, async move {
-            reply.settle(match ask {
+            reply.respond(match ask {
                 Some(RecoveryRequest::Entries { first, end }) => {
                     serve::entries(log, first, end).await
                 }

@@ -22,7 +22,7 @@ impl GroupInbox for RepairInbox {
         };
         let repair = self.repair.clone();
         process::spawn_on(&self.home, async move {
-            reply.settle(match ask {
+            reply.respond(match ask {
                 Some(RecoveryRequest::Entries { first, end }) => entries(repair, first, end).await,
                 Some(RecoveryRequest::Snapshot { from }) => snapshot(repair, from).await,
                 Some(RecoveryRequest::Settled(wanted)) => {

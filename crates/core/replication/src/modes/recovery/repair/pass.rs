@@ -274,7 +274,7 @@ fn follow(
             None => snapshot.map_or(Ok(false), |leader| start_after(repair, &leader, true)),
         };
     }
-    let begins = summary.terms.first().map(|(_, first, _)| *first);
+    let begins = summary.terms.first().map(|start| start.index);
     if repair.lost_terms().is_some() {
         if begins.is_some_and(|begins| begins <= repair.first_index()) {
             let adopted = repair.adopt_terms(&summary.terms);

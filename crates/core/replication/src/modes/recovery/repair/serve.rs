@@ -23,7 +23,7 @@ pub(crate) async fn answer(
     reply: ReplySlot,
 ) {
     let log = group.shared.log.clone();
-    reply.settle(match RecoveryRequest::decode(&request.head) {
+    reply.respond(match RecoveryRequest::decode(&request.head) {
         Some(RecoveryRequest::Entries { first, end }) => entries(log, first, end).await,
         Some(RecoveryRequest::LocalSummary) => local_summary(log).await,
         Some(RecoveryRequest::LeaderSummary) => leader_summary(&group).await,
@@ -111,7 +111,7 @@ async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
         return Err("the snapshot has moved meanwhile".to_owned());
     }
     // Another leader may have changed the log during these reads.
-    let last = summary.terms.last().map(|(last, ..)| last.get());
+    let last = summary.terms.last().map(|last| last.term.get());
     if group.serving_term().ok() != Some(term) || last != Some(term) {
         return Err("leadership has moved meanwhile".to_owned());
     }

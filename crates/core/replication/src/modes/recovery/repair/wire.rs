@@ -20,7 +20,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::batch::Batch;
 use model::{LogIndex, Offset, Term, Timestamp};
 use peers::PeerReply;
-use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log, SettledPart, WantedPart};
+use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log, SettledPart, TermStart, WantedPart};
 
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
@@ -132,7 +132,7 @@ pub(crate) struct ReplicaLogSummary {
     /// The first entry that is not deleted. The first term may have begun before it.
     pub(crate) first: LogIndex,
     pub(crate) end: LogIndex,
-    pub(crate) terms: Vec<(Term, LogIndex, Offset)>,
+    pub(crate) terms: Vec<TermStart>,
     pub(crate) snapshot: Option<Bytes>,
 }
 
@@ -155,9 +155,9 @@ impl ReplicaLogSummary {
 
     /// The term of the entry at `index`; `None` before the log's first term, and from the log's end on.
     pub(crate) fn term_at(&self, index: LogIndex) -> Option<Term> {
-        let after = self.terms.partition_point(|(_, first, _)| *first <= index);
-        let (term, ..) = self.terms.get(after.checked_sub(1)?)?;
-        (index < self.end).then_some(*term)
+        let after = self.terms.partition_point(|start| start.index <= index);
+        let start = self.terms.get(after.checked_sub(1)?)?;
+        (index < self.end).then_some(start.term)
     }
 
     pub(crate) fn encode(&self) -> PeerReply {
@@ -167,7 +167,12 @@ impl ReplicaLogSummary {
         head.put_u64(self.first.get());
         head.put_u64(self.end.get());
         head.put_u32(u32::try_from(self.terms.len()).unwrap_or(u32::MAX));
-        for (term, index, offset) in &self.terms {
+        for TermStart {
+            term,
+            index,
+            offset,
+        } in &self.terms
+        {
             head.put_u64(term.get());
             head.put_u64(index.get());
             head.put_u64(offset.get());
@@ -195,7 +200,12 @@ impl ReplicaLogSummary {
         for _ in 0..count {
             let term = Term::new(head.try_get_u64().ok()?)?;
             let index = LogIndex::new(head.try_get_u64().ok()?);
-            terms.push((term, index, Offset::new(head.try_get_u64().ok()?)));
+            let offset = Offset::new(head.try_get_u64().ok()?);
+            terms.push(TermStart {
+                term,
+                index,
+                offset,
+            });
         }
         let snapshot = match &reply.entries[..] {
             [] => None,
@@ -357,7 +367,11 @@ mod tests {
             applied: LogIndex::new(8),
             first: LogIndex::ZERO,
             end: LogIndex::new(9),
-            terms: vec![(Term::ZERO, LogIndex::ZERO, Offset::ZERO)],
+            terms: vec![TermStart {
+                term: Term::ZERO,
+                index: LogIndex::ZERO,
+                offset: Offset::ZERO,
+            }],
             snapshot: Some(Bytes::from_static(b"snapshot")),
         };
         let reply = summary.encode();

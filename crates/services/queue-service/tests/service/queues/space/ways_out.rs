@@ -101,7 +101,7 @@ async fn commits_leave_a_followers_ballast_to_what_frees_space() {
     let is_full = async || {
         // Another program takes whatever becomes free.
         stage.leave_free(2, 0);
-        stage.broker(2).least_headroom(&BTreeSet::new()).1 == 0
+        stage.broker(2).least_headroom(&BTreeSet::new()).bytes == 0
     };
     let mut stored = 0;
     for number in 0..300 {
@@ -180,7 +180,7 @@ async fn case(disks: Disks, filling: Filling, way: WayOut) {
     let least = free.iter().min().unwrap();
     let replicas = (0..free.len() as u64).map(model::ReplicaId::new).collect();
     for broker in stage.running() {
-        let known = || stage.broker(broker).least_headroom(&replicas).1;
+        let known = || stage.broker(broker).least_headroom(&replicas).bytes;
         eventually("the disks are measured", async || known() < least << 20).await;
     }
     let count = large.fill(&stage, filling).await;
