@@ -75,8 +75,8 @@ impl SchemaKind {
 }
 
 impl CompiledSchema {
-    /// Whether a decoded value may have [`UNKNOWN_FIELDS`](crate::UNKNOWN_FIELDS).
-    pub fn may_lack_fields(&self) -> bool {
+    /// Whether this is a Protobuf schema, whose values may have [`UNKNOWN_FIELDS`](crate::UNKNOWN_FIELDS).
+    pub fn is_protobuf(&self) -> bool {
         matches!(self.0, AnySchema::Protobuf(_))
     }
 

@@ -58,6 +58,7 @@ pub(crate) struct JqProgram {
     pub(crate) may_hide_key: bool,
     /// Whether it lets Protobuf fields pass that their schema lacks.
     pub(crate) keeps_unknown: bool,
+    pub(crate) drops_unknown: bool,
     reads_headers: bool,
     /// The only fields of its input that it reads or changes, if that is evident.
     pub(crate) fields: Option<Vec<String>>,
@@ -77,8 +78,8 @@ impl JqProgram {
         let fields = fields::used_by(&body);
         let may_replace_key = keys::may_replace(&mut body);
         let may_hide_key = may_replace_key || keys::may_choose_by(&mut body);
-        let names = ["emit", "$key", "$headers", "keep_unknown"];
-        let [emits, reads_key, reads_headers, keeps_unknown] = names.map(|wanted| {
+        let names = ["emit", "$key", "$headers", "keep_unknown", "drop_unknown"];
+        let [emits, reads_key, reads_headers, keeps_unknown, drops_unknown] = names.map(|wanted| {
             let is_use = |it: &Term<&str>| matches!(it, Term::Call(name, _) | Term::Var(name) if *name == wanted);
             terms::contains(&mut body, &is_use)
         });
@@ -89,6 +90,7 @@ impl JqProgram {
             may_replace_key,
             may_hide_key,
             keeps_unknown,
+            drops_unknown,
             reads_headers,
             fields,
         })

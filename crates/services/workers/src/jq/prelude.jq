@@ -65,6 +65,6 @@ def gsub($pattern; text): _sub($pattern; "g"; text);
 def todateiso8601: strftime("%FT%TZ");
 def todate: todateiso8601;
 
-# Not jq's: what becomes of the Protobuf fields that a value's schema lacks. The transform looks for the first name.
+# Not jq's: what becomes of the Protobuf fields that a value's schema lacks. The transform looks for these names.
 def keep_unknown: .;
 def drop_unknown: walk(if isobject then del(.["@unknown"]) end);

@@ -45,6 +45,8 @@ struct DecodedInput {
     format: ValueFormat,
     witness: InputWitness,
     marks: ValueMarks,
+    /// Whether it has Protobuf fields that its schema lacks.
+    has_unknown_fields: bool,
     /// The size of its record.
     bytes: usize,
 }
@@ -197,7 +199,9 @@ impl<'a> RecordTransformer<'a> {
     ) -> Result<(RecordOutputs, bool), RecordFailure> {
         let mut marks = ValueMarks::default();
         let (value, format) = (self.decode(record, &mut marks, context)).map_err(at(Input))?;
+        let is_protobuf = matches!(&format, ValueFormat::Framed(it) if it.schema.is_protobuf());
         let input = DecodedInput {
+            has_unknown_fields: is_protobuf && has_unknown_fields(&value),
             witness: InputWitness::of(&value),
             format,
             marks,
@@ -240,13 +244,13 @@ impl<'a> RecordTransformer<'a> {
         to: usize,
         context: &mut JobContext<'_>,
     ) -> Result<Option<Bytes>, RecordFailure> {
-        if let ValueFormat::Framed(own) = &input.format
-            && own.schema.may_lack_fields()
+        // The output alone does not show them: `tojson` would hide them in a string.
+        if input.has_unknown_fields
             && !self.program.keeps_unknown
-            && has_unknown_fields(value)
+            && (!self.program.drops_unknown || has_unknown_fields(value))
         {
             return Err(at(Output)(Misfit::new(
-                "the value has Protobuf fields that its schema lacks, which `del` and masks do not reach; add the step `drop_unknown` or `keep_unknown`",
+                "the value has Protobuf fields that its schema lacks, which `del` and masks do not reach; begin the program with `drop_unknown |` or `keep_unknown |`",
             )));
         }
         let marks = Some(&input.marks);

@@ -176,8 +176,13 @@ fn a_changed_value_has_unknown_fields_only_if_the_program_keeps_them() {
     let framed = |payload: &[u8]| [&frame, &b"\0"[..], payload].concat();
     let input = framed(b"\x08\x01\x13\x08\x05\x10\x06\x14\x4a\x03ann");
     fixture.output = Some(0);
-    for program in [".a += 1", "del(.name)", "{a, g}"] {
-        assert_fails(fixture.run(program, &input), "`drop_unknown`");
+    for program in [
+        ".a += 1",
+        "del(.name) | tojson",
+        "{a}",
+        ".a |= drop_unknown",
+    ] {
+        assert_fails(fixture.run(program, &input), "`drop_unknown |`");
     }
     assert_eq!(
         fixture.run(".a += 1 | drop_unknown", &input),
@@ -187,9 +192,10 @@ fn a_changed_value_has_unknown_fields_only_if_the_program_keeps_them() {
         fixture.run(".a += 1 | keep_unknown", &input),
         Ok(framed(b"\x08\x02\x13\x08\x05\x10\x06\x14\x4a\x03ann"))
     );
-    for program in ["{a}", r#"with_entries(select(.key == "a"))"#] {
-        assert_eq!(fixture.run(program, &input), Ok(framed(b"\x08\x01")));
-    }
+    assert_eq!(
+        fixture.run("keep_unknown | {a}", &input),
+        Ok(framed(b"\x08\x01"))
+    );
     assert_fails(
         fixture.run("keep_unknown | (.. | strings) |= mask(0)", &input),
         "leave this entry",
@@ -200,7 +206,7 @@ fn a_changed_value_has_unknown_fields_only_if_the_program_keeps_them() {
     );
     fixture.output = None;
     assert_eq!(fixture.run("select(.a)", &input), Ok(input.clone()));
-    assert_fails(fixture.run("del(.name)", &input), "`drop_unknown`");
+    assert_fails(fixture.run("del(.name)", &input), "`drop_unknown |`");
     fixture.fully_validated = vec![RecordPart::Value];
     assert_fails(
         fixture.run(".", &input),
