@@ -14,7 +14,6 @@ use peers::{Inboxes, Peers};
 use segment_log::{LogDirectory, LogSettings, OpenLogError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
-use tokio_util::task::TaskTracker;
 
 use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
@@ -45,8 +44,6 @@ pub struct Replication {
     /// openraft's configuration per slowdown factor.
     slow: Mutex<BTreeMap<u32, Configs>>,
     groups: Arc<Mutex<GroupSlots>>,
-    /// Tracks the calls that are opening a group, so that a shutdown can wait for them.
-    opens: TaskTracker,
     freed: watch::Sender<u64>,
     attached: OnceLock<AttachedFactory>,
     /// Routes this replica's calls to its own peer service.
@@ -96,7 +93,6 @@ impl Replication {
             next_core: AtomicUsize::new(0),
             slow: Mutex::default(),
             groups: Arc::default(),
-            opens: TaskTracker::new(),
             freed: watch::Sender::default(),
             attached: OnceLock::new(),
             local_service: Arc::default(),
@@ -402,8 +398,8 @@ impl Replication {
         Ok(StateGroup::new(group.await?, machine))
     }
 
-    /// Stops every group, and waits for the calls that are still opening one, which then fail. The caller then closes
-    /// the log directory and the cores, in that order.
+    /// Stops every group. The caller then closes the log directory and the cores, in that order. A call that is still
+    /// opening a group stops it and fails; it is not awaited, because on a full disk it may retry for ever.
     #[boxed]
     pub async fn shutdown(&self) {
         let open: Vec<_> = {
@@ -413,8 +409,6 @@ impl Replication {
             open.collect()
         };
         join_all(open.iter().map(|group| group.stop())).await;
-        self.opens.close();
-        self.opens.wait().await;
         self.context.pulses.close();
     }
 
@@ -447,8 +441,6 @@ impl Replication {
         machine: Machine,
     ) -> Result<Arc<RaftGroup>, OpenGroupError> {
         let path = opening.path.clone();
-        // Taken before `closed` is read, so that a shutdown either waits for this call or is seen by it.
-        let _counted = self.opens.token();
         {
             let mut groups = self.groups.lock();
             if groups.closed {

@@ -27,27 +27,13 @@ async fn a_group_that_finishes_opening_during_a_shutdown_is_stopped() {
     let release = block_first_core(&process);
     let mut opening = Box::pin(process.open(&settings));
     assert!(opening.as_mut().now_or_never().is_none());
-    let mut stopping = Box::pin(process.replication.shutdown());
-    let waits = stopping.as_mut().now_or_never().is_none();
-    assert!(waits, "the shutdown waits for the group");
+    let stopped = timeout(PATIENCE, process.replication.shutdown()).await;
+    stopped.expect("the shutdown does not wait for the group");
     drop(release);
-    let both = futures_util::future::join(opening, stopping);
-    let (opened, ()) = timeout(PATIENCE, both).await.expect("both end in time");
+    let opened = timeout(PATIENCE, opening).await.expect("the open ends");
     assert!(matches!(opened, Err(OpenGroupError::Stopped { .. })));
     // The tasks of a group that was not stopped would keep its log open.
     let path = PathBuf::from(format!("partitions/{TOPIC}/0"));
     until(|| process.directory.open_log(&path, settings.clone()).is_ok()).await;
     process.stop().await;
-}
-
-#[tokio::test]
-async fn a_shutdown_does_not_wait_for_an_open_that_was_cancelled() {
-    let process = Process::start(SimulatedDisk::new(1).mount());
-    let settings = LogSettings::default();
-    let release = block_first_core(&process);
-    assert!(process.open(&settings).now_or_never().is_none());
-    let stopped = timeout(PATIENCE, process.replication.shutdown()).await;
-    assert!(stopped.is_ok());
-    drop(release);
-    process.vanish().await;
 }
