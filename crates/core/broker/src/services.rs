@@ -18,8 +18,8 @@ use replication::{AttachedMachine, PeerService, StateMachine};
 use tokio::time::Instant;
 
 use crate::Broker;
+pub(crate) use logs::register_log_calls;
 pub use logs::{AppendTerms, LogAddress, LogBound, LogCallError, LogExcerpt};
-pub(crate) use logs::{LOG_CALLS, LogPeerService};
 pub(crate) use peer_calls::PeerCallRouter;
 pub(crate) use state_group::AnyStateGroup;
 pub use state_group::{StateGroupFounding, StateGroupSlot};

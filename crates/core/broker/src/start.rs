@@ -31,7 +31,7 @@ use crate::partitions::{PartitionTable, Reconciler, begin_again, free_memory, he
 use crate::producer_ids::ProducerIds;
 use crate::security::BrokerSecurity;
 use crate::services::{
-    LOG_CALLS, LogPeerService, PeerCallRouter, RegisteredServices, ServiceTask, StartingBroker,
+    PeerCallRouter, RegisteredServices, ServiceTask, StartingBroker, register_log_calls,
 };
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
@@ -101,11 +101,7 @@ impl StartingBroker {
             peer_calls: PeerCallRouter::default(),
         };
         coordinators::register(&mut starting);
-        let logs = LogPeerService {
-            broker: Arc::downgrade(&starting.broker),
-            runtime: tokio::runtime::Handle::current(),
-        };
-        starting.add_peer_calls(LOG_CALLS, Arc::new(logs));
+        register_log_calls(&mut starting);
         begin_again::register(&mut starting);
         Ok(starting)
     }

@@ -11,13 +11,12 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use metadata::Topic;
 use metadata::format::{COMPACTION_SINCE, SAFE_DEFAULTS_SINCE};
 use model::{BrokerId, Offset, PartitionIndex, ReplicaId, TopicName};
-use replication::{LogGroup, ServiceMessage};
-use serde::de::DeserializeOwned;
+use replication::{LogGroup, PeerCall};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use crate::calls::{CALL_TIMEOUT, CompactionCall, FORMAT, KeySearch};
+use crate::calls::{CALL_TIMEOUT, CleanPartition, EraseErrorRecords, ReportProgress, SearchForKey};
 use crate::erasures::is_error_topic;
 use crate::orders::ORDERS_AT_ONCE;
 
@@ -143,8 +142,13 @@ pub async fn high_watermarks(
     let topic = topic.map_err(ChangeError::from)?;
     let mut ends = Vec::new();
     for partition in partitions(&topic) {
-        let asked = CompactionCall::Search(topic.id(), partition, Vec::new(), Offset::ZERO);
-        let found: KeySearch = call_leader(broker, &topic, partition, asked).await?;
+        let asked = SearchForKey {
+            topic: topic.id(),
+            partition,
+            key: Vec::new(),
+            from: Offset::ZERO,
+        };
+        let found = call_leader(broker, &topic, partition, asked).await?;
         ends.push(found.high_watermark);
     }
     Ok(ends)
@@ -172,7 +176,11 @@ pub async fn erase_errors(
     let mut orders = Vec::new();
     for partition in partitions(&topic) {
         let (had_key, searched_end) = search(broker, &topic, partition, key).await?;
-        let asked = CompactionCall::EraseErrors(topic.id(), partition, key.to_vec());
+        let asked = EraseErrorRecords {
+            topic: topic.id(),
+            partition,
+            key: key.to_vec(),
+        };
         orders.push(OrderedCleaning {
             partition,
             number: call_leader(broker, &topic, partition, asked).await?,
@@ -199,9 +207,9 @@ pub async fn describe(
         placed.extend(replicas.map(|replica| (partition, *replica)));
     }
     let hosts = BTreeSet::from_iter(placed.iter().map(|it| it.1));
-    let asked = CompactionCall::Progress(topic.id());
     let answers = hosts.iter().map(|to| {
-        call::<BTreeMap<PartitionIndex, ReplicaProgress>>(broker, *to, &asked, PROGRESS_TIMEOUT)
+        let asked = ReportProgress { topic: topic.id() };
+        call(broker, *to, asked, PROGRESS_TIMEOUT)
     });
     let answers = join_all(Vec::from_iter(answers)).await;
     let answers: BTreeMap<_, _> = hosts.into_iter().zip(answers).collect();
@@ -255,7 +263,12 @@ async fn order(
     };
     let tombstone = key.filter(|_| had_key).map(<[u8]>::to_vec);
     let is_all = topic.config().compaction_lag_min.is_zero();
-    let clean = CompactionCall::Clean(topic.id(), partition, tombstone, is_all);
+    let clean = CleanPartition {
+        topic: topic.id(),
+        partition,
+        tombstone,
+        is_all,
+    };
     let number = call_leader(broker, topic, partition, clean).await?;
     Ok(OrderedCleaning {
         partition,
@@ -275,8 +288,13 @@ async fn search(
     // Up to the first high watermark: producers may be faster than the search.
     let (mut from, mut end, mut had_key) = (Offset::ZERO, None, false);
     while end.is_none_or(|end| from < end) {
-        let search = CompactionCall::Search(topic.id(), partition, key.to_vec(), from);
-        let found: KeySearch = call_leader(broker, topic, partition, search).await?;
+        let search = SearchForKey {
+            topic: topic.id(),
+            partition,
+            key: key.to_vec(),
+            from,
+        };
+        let found = call_leader(broker, topic, partition, search).await?;
         if let Some(end) = found.undecodable {
             let name = topic.name().clone();
             return Err(CompactionError::Undecodable(name, partition, end));
@@ -287,18 +305,18 @@ async fn search(
     Ok((had_key, from))
 }
 
-async fn call_leader<R: DeserializeOwned>(
+async fn call_leader<R>(
     broker: &Broker,
     topic: &Topic,
     partition: PartitionIndex,
-    asked: CompactionCall,
+    asked: impl PeerCall<Reply = Result<R, String>> + Clone,
 ) -> Result<R, CompactionError> {
     let began = Instant::now();
     loop {
         let leader = broker.leadership(topic.name(), partition);
         let reason = match broker.state(|state| Some(state.broker(leader?.0)?.replica)) {
             None => "no leader is known".to_owned(),
-            Some(to) => match call(broker, to, &asked, CALL_TIMEOUT).await {
+            Some(to) => match call(broker, to, asked.clone(), CALL_TIMEOUT).await {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             },
@@ -311,15 +329,13 @@ async fn call_leader<R: DeserializeOwned>(
     }
 }
 
-pub(crate) async fn call<R: DeserializeOwned>(
+pub(crate) async fn call<R>(
     broker: &Broker,
     to: ReplicaId,
-    asked: &CompactionCall,
+    asked: impl PeerCall<Reply = Result<R, String>>,
     timeout: Duration,
 ) -> Result<R, String> {
-    let request = ServiceMessage::encode(FORMAT, asked);
-    let queued = broker.replication().call_service(to, request, timeout);
-    let reply = async { queued.await?.await }.await;
-    let answer = reply.map_err(|error| error.to_string())?.decode(FORMAT);
+    let answer = broker.replication().call_peer(to, asked, timeout).await;
+    let answer = answer.map_err(|error| error.to_string())?;
     answer.unwrap_or_else(|| Err(format!("malformed response from replica {to}")))
 }

@@ -11,7 +11,7 @@ use model::batch::{Batch, BatchBuilder, Codec, KeyedBatch, RecordHeader};
 use model::{Isolation, Offset, PartitionIndex, Timestamp, TimestampType, TopicId};
 use replication::process::spawn_on;
 use replication::{
-    CleaningOrder, LogGroup, PeerService, ReadFromError, ServiceMessage, ServiceReply,
+    CleaningOrder, LogGroup, PeerService, ReadFromError, ServiceMessage, ServiceReply, peer_calls,
 };
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
@@ -23,28 +23,64 @@ use crate::background::CleanerThread;
 use crate::policy::CleaningFacts;
 use crate::{erasures, leftovers};
 
-pub(crate) const FORMAT: u8 = 32;
+const FORMAT: u8 = 32;
 pub(crate) const FORMATS: RangeInclusive<u8> = FORMAT..=47;
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// One search ends after this many stored bytes, or this many decompressed ones.
 const SEARCH_BYTES: usize = 4 << 20;
 const SEARCH_PLAIN_BYTES: usize = if cfg!(test) { 1 << 10 } else { 64 << 20 };
 
-/// Each reply is a `Result` with a readable reason.
+peer_calls! {
+    format = FORMAT;
+    enum CompactionCall {
+        Search(SearchForKey) -> Result<KeySearch, String>,
+        Clean(CleanPartition) -> Result<u64, String>,
+        Progress(ReportProgress) -> Result<BTreeMap<PartitionIndex, ReplicaProgress>, String>,
+        Leftovers(CheckLeftovers) -> Result<(), String>,
+        EraseErrors(EraseErrorRecords) -> Result<u64, String>,
+    }
+}
+
+/// Asks a leader to look for a value of the key, from an offset on.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct SearchForKey {
+    pub(crate) topic: TopicId,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) key: Vec<u8>,
+    pub(crate) from: Offset,
+}
+
+/// Asks a leader to order a cleaning. The reply is the order's number.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct CleanPartition {
+    pub(crate) topic: TopicId,
+    pub(crate) partition: PartitionIndex,
+    /// A key for which the leader first writes a tombstone.
+    pub(crate) tombstone: Option<Vec<u8>>,
+    /// Whether to clean all records, however young.
+    pub(crate) is_all: bool,
+}
+
+/// Asks a broker for the progress of its open replicas of a topic.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum CompactionCall {
-    /// To a leader: looks for a value of the key from this offset on. Gives a [`KeySearch`].
-    Search(TopicId, PartitionIndex, Vec<u8>, Offset),
-    /// To a leader: writes a tombstone for the key, if any, and orders a cleaning; with `true`, of all records. Gives the
-    /// order's number.
-    Clean(TopicId, PartitionIndex, Option<Vec<u8>>, bool),
-    /// Gives each open replica's partition and [`ReplicaProgress`].
-    Progress(TopicId),
-    /// Fails unless the broker has no records of the topic outside these partitions, which are sorted.
-    Leftovers(TopicId, Vec<PartitionIndex>),
-    /// To the leader of an error topic: writes an erasure record for the key, and orders a cleaning of all records. Gives
-    /// the order's number.
-    EraseErrors(TopicId, PartitionIndex, Vec<u8>),
+pub(crate) struct ReportProgress {
+    pub(crate) topic: TopicId,
+}
+
+/// Asks a broker to confirm that it has no records of the topic outside the `placed` partitions, which are sorted.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct CheckLeftovers {
+    pub(crate) topic: TopicId,
+    pub(crate) placed: Vec<PartitionIndex>,
+}
+
+/// Asks the leader of an error topic to write an erasure record for the key, and to order a cleaning of all records.
+/// The reply is the order's number.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct EraseErrorRecords {
+    pub(crate) topic: TopicId,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) key: Vec<u8>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -80,58 +116,60 @@ impl PeerService for CompactionPeerService {
         let (Some(call), Some(broker)) = (request.decode(FORMAT), self.broker.upgrade()) else {
             return reply.refuse("this broker cannot read the call, or is shutting down");
         };
-        let (cleaner, searches) = (self.cleaner.clone(), self.searches.clone());
+        let cleaner = self.cleaner.clone();
+        let searches = self.searches.clone();
         spawn_on(&self.runtime, async move {
-            if let Ok(answer) =
-                timeout(CALL_TIMEOUT, answer(&broker, call, &cleaner, &searches)).await
-            {
-                reply.send(answer);
-            }
+            let answering = answer(&broker, call, reply, &cleaner, &searches);
+            // The timeout drops `reply`, which reports an unknown outcome.
+            let _ = timeout(CALL_TIMEOUT, answering).await;
         });
     }
 }
 
+/// Wakes the cleaner after each order and each request for progress, because an operator is waiting.
 async fn answer(
     broker: &Arc<Broker>,
     call: CompactionCall,
+    reply: ServiceReply,
     cleaner: &Notify,
     searches: &Mutex<CleanerThread>,
-) -> ServiceMessage {
-    let answer = match call {
-        CompactionCall::Search(topic, partition, key, from) => {
-            let found = search(broker, (topic, partition), key, from, searches).await;
-            return ServiceMessage::encode(FORMAT, &found);
+) {
+    match call {
+        CompactionCall::Search(call) => reply.to(&call).send(search(broker, call, searches).await),
+        CompactionCall::Clean(call) => {
+            let reply = reply.to(&call);
+            let number = clean(broker, call).await;
+            cleaner.notify_one();
+            reply.send(number);
         }
-        CompactionCall::Clean(topic, partition, key, is_all) => {
-            let number = clean(broker, (topic, partition), key, is_all).await;
-            ServiceMessage::encode(FORMAT, &number)
+        CompactionCall::EraseErrors(call) => {
+            let reply = reply.to(&call);
+            let number = erase_errors(broker, call).await;
+            cleaner.notify_one();
+            reply.send(number);
         }
-        CompactionCall::EraseErrors(topic, partition, key) => {
-            let number = erase_errors(broker, (topic, partition), key).await;
-            ServiceMessage::encode(FORMAT, &number)
+        CompactionCall::Leftovers(call) => {
+            let reply = reply.to(&call);
+            reply.send(leftovers::check_none(broker, call.topic, call.placed).await);
         }
-        CompactionCall::Leftovers(topic, placed) => {
-            let checked = leftovers::check_none(broker, topic, placed).await;
-            return ServiceMessage::encode(FORMAT, &checked);
-        }
-        CompactionCall::Progress(topic) => {
+        CompactionCall::Progress(call) => {
             let open = broker.open_partitions().into_iter();
             let open = open
-                .filter(|it| it.topic_id() == topic)
+                .filter(|it| it.topic_id() == call.topic)
                 .map(|it| it.partition);
             let all = open.map(|it| (it.partition, ReplicaProgress::of(&it.group)));
-            ServiceMessage::encode(FORMAT, &Ok::<BTreeMap<_, _>, String>(all.collect()))
+            let all = all.collect();
+            cleaner.notify_one();
+            reply.to(&call).send(Ok(all));
         }
-    };
-    // An operator is waiting.
-    cleaner.notify_one();
-    answer
+    }
 }
 
 /// The partition, if a quorum confirms that it is led here.
 async fn led(
     broker: &Broker,
-    (id, index): (TopicId, PartitionIndex),
+    id: TopicId,
+    index: PartitionIndex,
 ) -> Result<(Arc<LocalPartition>, TopicConfig), String> {
     let topic = broker
         .state(|state| state.topic(id).cloned())
@@ -147,27 +185,23 @@ async fn led(
     Ok((local, topic.config().clone()))
 }
 
-async fn clean(
-    broker: &Broker,
-    partition: (TopicId, PartitionIndex),
-    key: Option<Vec<u8>>,
-    is_all: bool,
-) -> Result<u64, String> {
-    let ((local, config), now) = (led(broker, partition).await?, broker.clock().now());
+async fn clean(broker: &Broker, call: CleanPartition) -> Result<u64, String> {
+    let (local, config) = led(broker, call.topic, call.partition).await?;
+    let now = broker.clock().now();
     // A search may take hours.
-    if !config.cleanup.compact || (is_all && !config.compaction_lag_min.is_zero()) {
+    if !config.cleanup.compact || (call.is_all && !config.compaction_lag_min.is_zero()) {
         return Err("the topic's configs have changed".to_owned());
     }
-    if let Some(key) = key {
+    if let Some(key) = call.tombstone {
         write_tombstone(&local, &config, &key, &[], now).await?;
     }
-    if !is_all {
+    if !call.is_all {
         // The order would keep the active segment young.
         broker.roll(&local).await;
     }
     let facts = CleaningFacts::of(&local.group, now);
     let order = CleaningOrder {
-        target: if is_all {
+        target: if call.is_all {
             CleaningOrder::EVERYTHING
         } else {
             facts.furthest_target(&config)
@@ -178,16 +212,13 @@ async fn clean(
     ordered.map_err(|error| error.to_string())
 }
 
-async fn erase_errors(
-    broker: &Broker,
-    partition: (TopicId, PartitionIndex),
-    key: Vec<u8>,
-) -> Result<u64, String> {
-    let ((local, config), now) = (led(broker, partition).await?, broker.clock().now());
+async fn erase_errors(broker: &Broker, call: EraseErrorRecords) -> Result<u64, String> {
+    let (local, config) = led(broker, call.topic, call.partition).await?;
+    let now = broker.clock().now();
     if config.cleanup.compact {
         return Err("the topic's configs have changed".to_owned());
     }
-    write_tombstone(&local, &config, &key, &[erasures::header()], now).await?;
+    write_tombstone(&local, &config, &call.key, &[erasures::header()], now).await?;
     // Without a horizon, so that the tombstones among the errors stay.
     let order = CleaningOrder {
         target: CleaningOrder::EVERYTHING,
@@ -216,17 +247,15 @@ async fn write_tombstone(
 
 async fn search(
     broker: &Broker,
-    partition: (TopicId, PartitionIndex),
-    key: Vec<u8>,
-    from: Offset,
+    call: SearchForKey,
     thread: &Mutex<CleanerThread>,
 ) -> Result<KeySearch, String> {
-    let (local, _) = led(broker, partition).await?;
+    let (local, _) = led(broker, call.topic, call.partition).await?;
     let group = local.group.clone();
     let found = thread
         .lock()
         .await
-        .run(move || search_from(&group, &key, from))
+        .run(move || search_from(&group, &call.key, call.from))
         .await;
     let explain = |error| {
         local
@@ -278,7 +307,46 @@ mod tests {
     use broker_fixture::{START, keyed_as, name, partition, replica_of, start};
     use model::Offset;
     use model::batch::Codec;
+    use replication::PeerCall;
     use segment_log::disk::SimulatedDisk;
+
+    use super::{CheckLeftovers, CleanPartition, EraseErrorRecords, ReportProgress, SearchForKey};
+
+    #[test]
+    fn the_calls_keep_their_bytes() {
+        let topic = model::TopicId::from_bytes([0xab; 16]);
+        let partition = partition(5);
+        let key = || b"k".to_vec();
+        let head = |variant: u8, rest: &[u8]| [&[32, variant][..], &[0xab; 16], rest].concat();
+
+        let search = SearchForKey {
+            topic,
+            partition,
+            key: key(),
+            from: Offset::new(300),
+        };
+        assert_eq!(search.into_message().head, head(0, &[5, 1, b'k', 0xac, 2]));
+        let clean = CleanPartition {
+            topic,
+            partition,
+            tombstone: Some(key()),
+            is_all: false,
+        };
+        assert_eq!(clean.into_message().head, head(1, &[5, 1, 1, b'k', 0]));
+        assert_eq!(ReportProgress { topic }.into_message().head, head(2, &[]));
+        let placed = vec![partition];
+        assert_eq!(
+            CheckLeftovers { topic, placed }.into_message().head,
+            head(3, &[1, 5])
+        );
+        let erase = EraseErrorRecords {
+            topic,
+            partition,
+            key: key(),
+        };
+        assert_eq!(erase.into_message().head, head(4, &[5, 1, b'k']));
+        assert_eq!(CleanPartition::encode_reply(Ok(7)).head[..], [32, 0, 7]);
+    }
 
     #[tokio::test]
     async fn a_search_ends_early_in_batches_that_decompress_to_much() {
@@ -308,12 +376,13 @@ mod tests {
             ("min.compaction.lag.ms", "1", false),
         ] {
             node.set("t", config, value).await;
-            assert_eq!(
-                super::clean(&node.broker, (id, partition(0)), None, true)
-                    .await
-                    .is_ok(),
-                is_ordered
-            );
+            let call = CleanPartition {
+                topic: id,
+                partition: partition(0),
+                tombstone: None,
+                is_all: true,
+            };
+            assert_eq!(super::clean(&node.broker, call).await.is_ok(), is_ordered);
         }
         node.stop().await;
     }

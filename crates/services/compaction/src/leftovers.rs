@@ -10,7 +10,7 @@ use model::{BrokerId, PartitionIndex, ReplicaId, TopicId, TopicName};
 use replication::process::blocking;
 
 use crate::actions::{PROGRESS_TIMEOUT, call, partitions};
-use crate::calls::CompactionCall;
+use crate::calls::CheckLeftovers;
 
 /// A broker that may still have records of a partition of which it is no replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,9 +35,12 @@ pub async fn leftovers(
         members.map(|it| (it.id, it.replica)).collect()
     });
     let answers = hosts.into_iter().map(|(id, replica)| {
-        let asked = CompactionCall::Leftovers(topic.id(), placed_on(&topic, replica));
+        let asked = CheckLeftovers {
+            topic: topic.id(),
+            placed: placed_on(&topic, replica),
+        };
         async move {
-            let answer = call::<()>(broker, replica, &asked, PROGRESS_TIMEOUT).await;
+            let answer = call(broker, replica, asked, PROGRESS_TIMEOUT).await;
             answer.err().map(|problem| ReplicaLeftovers {
                 broker: id,
                 problem,

@@ -9,7 +9,7 @@ use metadata::format::TRANSACTIONS_SINCE;
 use model::{ProducerIdAndEpoch, TransactionNumber, TransactionalId};
 use tokio::time::timeout;
 
-use crate::calls::{TransactionCall, call};
+use crate::calls::{ActOnTransaction, call};
 use crate::{Participant, TransactionAction, TransactionError, TransactionGrant};
 
 /// How a partition or group joins a transaction.
@@ -145,7 +145,10 @@ pub async fn act_at_coordinator(
     action: TransactionAction,
 ) -> Result<TransactionGrant, TransactionError> {
     let coordinator = broker.coordinator_of(id.coordinator_key());
-    let asked = TransactionCall::Act(id.clone(), action);
+    let asked = ActOnTransaction {
+        id: id.clone(),
+        action,
+    };
     let answer = call(broker, coordinator, asked).await;
     match answer.map_err(|failure| unavailable(id, failure.reason))? {
         Err(TransactionError::NotCoordinator(_)) => {

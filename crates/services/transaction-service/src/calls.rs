@@ -1,38 +1,52 @@
 //! The calls between brokers. A head is `u8 16`, then the call or its reply in postcard, by position.
 
-use std::ops::RangeInclusive;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use broker::{Broker, FetchOffsets, NamedPartition};
-use model::{BrokerId, GroupName, ReplicaId, TransactionalId};
-use replication::process::spawn_on;
-use replication::{PeerService, ServiceCallError, ServiceMessage, ServiceReply};
-use serde::de::DeserializeOwned;
+use broker::{Broker, FetchOffsets, NamedPartition, StartingBroker};
+use groups::StableOffsets;
+use model::{BrokerId, GroupName, TransactionalId};
+use replication::{PeerCall, ServiceCallError, ServiceReply, peer_calls};
 use serde::{Deserialize, Serialize};
-use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use crate::markers::{TransactionDecision, write_here};
+use crate::markers::{MarkerResult, TransactionDecision, write_here};
 use crate::offsets::{TransactionOffsets, add_here};
-use crate::{Participant, TransactionAction, coordinate};
+use crate::{Participant, TransactionAction, TransactionError, TransactionGrant, coordinate};
 
 const FORMAT: u8 = 16;
-pub(crate) const FORMATS: RangeInclusive<u8> = FORMAT..=31;
 
 /// After this long another broker may lead.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
+peer_calls! {
+    format = FORMAT;
+    enum TransactionCall {
+        Act(ActOnTransaction) -> Result<TransactionGrant, TransactionError>,
+        Mark(WriteMarkers) -> Vec<MarkerResult>,
+        Offsets(ReadStableOffsets) -> Result<StableOffsets, String>,
+        AddOffsets(TransactionOffsets) -> Result<(), CallFailure>,
+    }
+}
+
+/// Asks the id's coordinator to [`coordinate`] an action.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum TransactionCall {
-    /// Its reply is the result of [`coordinate`].
-    Act(TransactionalId, TransactionAction),
-    /// Its reply has a result for each participant, in the same order.
-    Mark(TransactionDecision, Vec<Participant>),
-    /// Its reply is the result of [`Broker::stable_offsets`], with the error as text.
-    Offsets(GroupName, Option<Vec<NamedPartition>>),
-    /// Its reply is the result of [`add_here`].
-    AddOffsets(TransactionOffsets),
+pub(crate) struct ActOnTransaction {
+    pub(crate) id: TransactionalId,
+    pub(crate) action: TransactionAction,
+}
+
+/// Asks the participants' leader to write their markers. The reply has one result for each, in the same order.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WriteMarkers {
+    pub(crate) decision: TransactionDecision,
+    pub(crate) participants: Vec<Participant>,
+}
+
+/// Asks the group's coordinator for [`Broker::stable_offsets`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ReadStableOffsets {
+    pub(crate) group: GroupName,
+    pub(crate) partitions: Option<Vec<NamedPartition>>,
 }
 
 /// Why a call to a broker has no result.
@@ -66,70 +80,48 @@ impl From<ServiceCallError> for CallFailure {
 }
 
 /// Calls a broker, which may be this one. After an error the call may have taken effect.
-pub(crate) async fn call<R: DeserializeOwned>(
+pub(crate) async fn call<C: PeerCall>(
     broker: &Broker,
     to: Option<BrokerId>,
-    call: TransactionCall,
-) -> Result<R, CallFailure> {
+    call: C,
+) -> Result<C::Reply, CallFailure> {
     let to = broker
         .state(|state| Some(state.broker(to?)?.replica))
         .ok_or_else(|| CallFailure::transient("no leader is known".to_owned()))?;
-    let request = ServiceMessage::encode(FORMAT, &call);
-    let queued = broker.replication().call_service(to, request, CALL_TIMEOUT);
-    let reply = queued.await?.await?;
+    let reply = broker
+        .replication()
+        .call_peer(to, call, CALL_TIMEOUT)
+        .await?;
     // A broker whose only service is the queues replies in their format.
-    reply.decode(FORMAT).ok_or_else(|| CallFailure {
+    reply.ok_or_else(|| CallFailure {
         reason: format!("malformed response from replica {to}"),
         is_transient: false,
     })
 }
 
-pub(crate) struct TransactionPeerService {
-    broker: Weak<Broker>,
-    runtime: Handle,
+pub(crate) fn register(starting: &mut StartingBroker) {
+    starting.answer_peer_calls(FORMAT..=31, |broker, call, _, reply| async move {
+        // The timeout drops `reply`, which reports an unknown outcome.
+        let _ = timeout(CALL_TIMEOUT, answer(&broker, call, reply)).await;
+    });
 }
 
-impl TransactionPeerService {
-    pub(crate) fn new(broker: &Arc<Broker>) -> Self {
-        Self {
-            broker: Arc::downgrade(broker),
-            runtime: Handle::current(),
+async fn answer(broker: &Broker, call: TransactionCall, reply: ServiceReply) {
+    match call {
+        TransactionCall::Act(call) => {
+            let reply = reply.to(&call);
+            reply.send(coordinate(broker, &call.id, call.action).await);
         }
-    }
-}
-
-impl PeerService for TransactionPeerService {
-    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        let Some(call) = request.decode(FORMAT) else {
-            return reply.refuse("this broker cannot read the call; upgrade it");
-        };
-        let Some(broker) = self.broker.upgrade() else {
-            // Dropped, not refused: the caller should try its successor.
-            return;
-        };
-        spawn_on(&self.runtime, async move {
-            let answering = async {
-                match call {
-                    TransactionCall::Act(id, action) => {
-                        ServiceMessage::encode(FORMAT, &coordinate(&broker, &id, action).await)
-                    }
-                    TransactionCall::Mark(decision, to) => {
-                        ServiceMessage::encode(FORMAT, &write_here(&broker, decision, to).await)
-                    }
-                    TransactionCall::AddOffsets(offsets) => {
-                        ServiceMessage::encode(FORMAT, &add_here(&broker, offsets).await)
-                    }
-                    TransactionCall::Offsets(group, partitions) => {
-                        let found = broker
-                            .stable_offsets(FetchOffsets { group, partitions })
-                            .await;
-                        ServiceMessage::encode(FORMAT, &found.map_err(|error| error.to_string()))
-                    }
-                }
-            };
-            if let Ok(answer) = timeout(CALL_TIMEOUT, answering).await {
-                reply.send(answer);
-            }
-        });
+        TransactionCall::Mark(call) => {
+            let reply = reply.to(&call);
+            reply.send(write_here(broker, call.decision, call.participants).await);
+        }
+        TransactionCall::Offsets(call) => {
+            let reply = reply.to(&call);
+            let ReadStableOffsets { group, partitions } = call;
+            let found = broker.stable_offsets(FetchOffsets { group, partitions });
+            reply.send(found.await.map_err(|error| error.to_string()));
+        }
+        TransactionCall::AddOffsets(call) => reply.to(&call).send(add_here(broker, call).await),
     }
 }

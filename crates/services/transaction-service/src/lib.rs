@@ -15,8 +15,6 @@ mod offsets;
 mod partitions;
 mod tickets;
 
-use std::sync::Arc;
-
 use broker::StartingBroker;
 
 pub use actions::{
@@ -36,9 +34,6 @@ pub use tickets::{BatchTicket, TicketRequest, TicketSession};
 /// Adds the service to a starting broker.
 pub fn register(starting: &mut StartingBroker) {
     let broker = starting.broker().clone();
-    starting.add_peer_calls(
-        calls::FORMATS,
-        Arc::new(calls::TransactionPeerService::new(&broker)),
-    );
+    calls::register(starting);
     starting.add_task(Box::pin(markers::run(broker)));
 }

@@ -16,7 +16,7 @@ use replication::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
-use crate::calls::{CALL_TIMEOUT, TransactionCall, call};
+use crate::calls::{CALL_TIMEOUT, WriteMarkers, call};
 use crate::{Participant, TransactionAction, TransactionPhase};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
@@ -32,7 +32,7 @@ const MARKERS_PER_CALL_MAX: usize = 2_000;
 const WRITE_TIMEOUT: Duration = Duration::from_millis(CALL_TIMEOUT.as_millis() as u64 / 2);
 
 /// The error is a reason for the log.
-type MarkerResult = Result<(), String>;
+pub(crate) type MarkerResult = Result<(), String>;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct TransactionDecision {
@@ -145,8 +145,11 @@ async fn send(
     let calls = by_leader.iter().map(|(leader, participants)| async move {
         let mut results = Vec::<(&Participant, MarkerResult)>::new();
         for part in participants.chunks(MARKERS_PER_CALL_MAX) {
-            let mark = TransactionCall::Mark(decision, part.to_vec());
-            match call::<Vec<_>>(broker, *leader, mark).await {
+            let mark = WriteMarkers {
+                decision,
+                participants: part.to_vec(),
+            };
+            match call(broker, *leader, mark).await {
                 Ok(more) => results.extend(part.iter().zip(more)),
                 Err(failure) => {
                     results.extend(part.first().map(|first| (first, Err(failure.reason))));

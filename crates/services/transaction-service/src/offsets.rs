@@ -6,7 +6,7 @@ use groups::{CommitOffsets, GroupError, NewOffset};
 use model::{GroupName, Offset, ProducerIdAndEpoch, TransactionalId};
 use serde::{Deserialize, Serialize};
 
-use crate::calls::{CallFailure, TransactionCall, call};
+use crate::calls::{CallFailure, ReadStableOffsets, call};
 use crate::{Enlistment, PendingCommitError, commit_offsets};
 
 /// The call and its reply repeat the topic's name for each partition, so a small request could become a huge one.
@@ -26,8 +26,11 @@ pub async fn offsets_from_coordinator(
         });
     }
     let coordinator = broker.coordinator_of(&request.group);
-    let request = TransactionCall::Offsets(request.group, request.partitions);
-    let answer: Result<_, String> = call(broker, coordinator, request).await?;
+    let request = ReadStableOffsets {
+        group: request.group,
+        partitions: request.partitions,
+    };
+    let answer = call(broker, coordinator, request).await?;
     answer.map_err(CallFailure::transient)
 }
 
@@ -49,7 +52,7 @@ pub async fn add_offsets_at_coordinator(
     offsets: TransactionOffsets,
 ) -> Result<(), CallFailure> {
     let coordinator = broker.coordinator_of(&offsets.group);
-    call(broker, coordinator, TransactionCall::AddOffsets(offsets)).await?
+    call(broker, coordinator, offsets).await?
 }
 
 /// Fails if any offset is refused.

@@ -150,3 +150,21 @@ async fn a_power_cut_takes_no_marker_from_a_page_cache_topic() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_call_for_markers_and_its_reply_keep_their_bytes() {
+    let stage = Stage::of(3).await;
+    let broker = stage.broker(0);
+    // Format 16, `Mark`; producer 7 with epoch 1, transaction 9, `Commit`; one participant: partition 3 of a topic.
+    let head = [&[16, 1, 7, 2, 9, 1, 1, 0][..], &[0xab; 16], &[3]].concat();
+    let request = replication::ServiceMessage {
+        head: head.into(),
+        bodies: Vec::new(),
+    };
+    let wait = Duration::from_secs(10);
+    let queued = (broker.replication()).call_service(broker.replica(), request, wait);
+    let reply = queued.await.unwrap().await.unwrap();
+    // Format 16; one result: `Err` with a text of 34 bytes.
+    let expected = b"\x10\x01\x01\x22its leader does not know the topic";
+    assert_eq!(reply.head[..], expected[..]);
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use model::ReplicaId;
 use parking_lot::Mutex;
-use replication::{PeerService, ServiceMessage, ServiceReply};
+use replication::{PeerCall, PeerService, ServiceMessage, ServiceReply};
 use rpc::v1;
 use tokio::time::Instant;
 
@@ -134,18 +134,31 @@ impl TransformStatus {
     }
 }
 
+/// Asks a broker for one problem of each transform that is stalled there.
+struct ListTransformProblems;
+
+impl PeerCall for ListTransformProblems {
+    const FORMAT: u8 = FORMAT;
+    /// The problems, by the transform's name.
+    type Reply = BTreeMap<String, String>;
+
+    fn into_message(self) -> ServiceMessage {
+        ServiceMessage::encode(FORMAT, &())
+    }
+}
+
 impl PeerService for StatusBoard {
     fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
         if request.head != [FORMAT][..] {
-            return reply.refuse("this broker cannot read the call; upgrade it");
+            return reply.refuse_unreadable();
         }
-        let problems: Vec<_> = self
+        let problems = self
             .0
             .lock()
             .iter()
             .filter_map(|(name, status)| Some((name.clone(), status.problem()?.to_owned())))
             .collect();
-        reply.send(ServiceMessage::encode(FORMAT, &problems));
+        reply.to(&ListTransformProblems).send(problems);
     }
 }
 
@@ -182,15 +195,9 @@ impl TransformService {
             .state(|state| state.brokers().map(|it| it.replica).collect());
         replicas.retain(|it| self.broker.is_replica_reachable(*it));
         let calls = replicas.into_iter().map(async |to| {
-            let reply = self
-                .broker
-                .replication()
-                .call_service(to, ServiceMessage::encode(FORMAT, &()), within)
-                .await
-                .ok()?
-                .await
-                .ok()?;
-            reply.decode::<Vec<(String, String)>>(FORMAT)
+            let replication = self.broker.replication();
+            let reply = replication.call_peer(to, ListTransformProblems, within);
+            reply.await.ok()?
         });
         join_all(calls)
             .await
@@ -198,5 +205,18 @@ impl TransformService {
             .flatten()
             .flatten()
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_call_for_problems_and_its_reply_keep_their_bytes() {
+        assert_eq!(ListTransformProblems.into_message().head[..], [64]);
+        let problems = BTreeMap::from([("t".to_owned(), "no".to_owned())]);
+        let reply = ListTransformProblems::encode_reply(problems);
+        assert_eq!(reply.head[..], [64, 1, 1, b't', 2, b'n', b'o']);
     }
 }

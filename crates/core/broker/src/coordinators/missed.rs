@@ -13,7 +13,8 @@ use futures_util::future::join_all;
 use groups::{CommitOffsets, DeletedOffsets, PartitionId};
 use model::{GroupName, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
 use parking_lot::Mutex;
-use replication::{PeerService, ServiceMessage, ServiceReply};
+use replication::{PeerCall, PeerService, ServiceMessage, ServiceReply};
+use serde::{Deserialize, Serialize};
 
 use super::CoordinatedGroups;
 use crate::{Broker, StartingBroker};
@@ -22,6 +23,22 @@ const FORMAT: u8 = 232;
 
 /// How long a deletion waits for the coordinators.
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Tells a coordinator a partition's new log start.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct AnnounceLogStart {
+    id: PartitionId,
+    log_start: Offset,
+}
+
+impl PeerCall for AnnounceLogStart {
+    const FORMAT: u8 = FORMAT;
+    type Reply = ();
+
+    fn into_message(self) -> ServiceMessage {
+        ServiceMessage::encode(FORMAT, &self)
+    }
+}
 
 /// What this broker has learned about deleted records. Kept in memory only.
 #[derive(Default)]
@@ -70,12 +87,11 @@ impl Broker {
                 uninformed.retain(|replica| !placed.replicas.contains(replica));
             }
         });
-        let request =
-            ServiceMessage::encode(FORMAT, &(PartitionId { topic, partition }, log_start));
+        let id = PartitionId { topic, partition };
+        let call = AnnounceLogStart { id, log_start };
         let mut calls = Vec::new();
         for to in uninformed {
-            let sent = (self.replication).call_service(to, request.clone(), ANNOUNCEMENT_TIMEOUT);
-            calls.push(async move { sent.await?.await });
+            calls.push(self.replication.call_peer(to, call, ANNOUNCEMENT_TIMEOUT));
         }
         for error in join_all(calls).await.into_iter().filter_map(Result::err) {
             tracing::debug!(%topic, %partition, %error, "a coordinator has not got the new log start");
@@ -156,13 +172,29 @@ pub(super) fn register(starting: &mut StartingBroker) {
 
 impl PeerService for NoticedDeletions {
     fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        let Some((id, log_start)) = request.decode::<(PartitionId, Offset)>(FORMAT) else {
-            return reply.refuse("this broker cannot read the call; upgrade it");
+        let Some(call) = request.decode::<AnnounceLogStart>(FORMAT) else {
+            return reply.refuse_unreadable();
         };
         let mut log_starts = self.log_starts.lock();
-        let known = log_starts.entry(id).or_insert(log_start);
-        *known = log_start.max(*known);
+        let known = log_starts.entry(call.id).or_insert(call.log_start);
+        *known = call.log_start.max(*known);
         drop(log_starts);
-        reply.send(ServiceMessage::encode(FORMAT, &()));
+        reply.to(&call).send(());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_announcement_keeps_its_bytes() {
+        let id = PartitionId {
+            topic: TopicId::from_bytes([0xab; 16]),
+            partition: PartitionIndex::new(5),
+        };
+        let log_start = Offset::new(300);
+        let head = [&[232][..], &[0xab; 16], &[5, 0xac, 2]].concat();
+        assert_eq!(AnnounceLogStart { id, log_start }.into_message().head, head);
     }
 }

@@ -9,15 +9,13 @@
 //!
 //! The head of a peer call is `u8 240`, then the call or its reply in postcard, which encodes fields by position.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
-use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
-use replication::process::spawn_on;
-use replication::{GroupHandle, GroupStart, PeerService, ServiceMessage, ServiceReply};
+use model::{BrokerId, GroupId, PartitionIndex, TopicName};
+use replication::{GroupHandle, GroupStart, PeerCall, ServiceMessage};
 use serde::{Deserialize, Serialize};
-use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 
 use super::LocalReplicaState;
@@ -35,6 +33,22 @@ enum BeginningStep {
     Discard,
     /// Does what `Discard` does, and then founds the new group.
     Found,
+}
+
+/// Asks a broker to take one step for a lost partition.
+#[derive(Serialize, Deserialize)]
+struct TakeBeginningStep {
+    log: LogAddress,
+    step: BeginningStep,
+}
+
+impl PeerCall for TakeBeginningStep {
+    const FORMAT: u8 = FORMAT;
+    type Reply = Result<(), String>;
+
+    fn into_message(self) -> ServiceMessage {
+        ServiceMessage::encode(FORMAT, &self)
+    }
 }
 
 impl Broker {
@@ -114,49 +128,31 @@ impl Broker {
         };
         let to = self.current_replica(broker);
         let to = to.ok_or_else(|| failed("it is not registered".to_owned()))?;
-        let request = ServiceMessage::encode(FORMAT, &(log, step));
-        let replied = async {
-            let sent = self.replication.call_service(to, request, CALL_TIMEOUT);
-            sent.await?.await
+        let call = TakeBeginningStep {
+            log: log.clone(),
+            step,
         };
-        let reply = replied.await.map_err(|error| failed(error.to_string()))?;
-        let answer = reply.decode::<Result<(), String>>(FORMAT);
+        let answer = self.replication.call_peer(to, call, CALL_TIMEOUT).await;
+        let answer = answer.map_err(|error| failed(error.to_string()))?;
         let answer = answer.unwrap_or_else(|| Err("malformed response".to_owned()));
         answer.map_err(failed)
     }
 }
 
 pub(crate) fn register(starting: &mut StartingBroker) {
-    let service = BeginningService {
-        broker: Arc::downgrade(starting.broker()),
-        runtime: Handle::current(),
-        turn: Arc::default(),
-    };
-    starting.add_peer_calls(FORMAT..=FORMAT, Arc::new(service));
-}
-
-struct BeginningService {
-    broker: Weak<Broker>,
-    runtime: Handle,
-    /// Serializes the steps, so that no other step runs between a step's check and its deletion.
-    turn: Arc<Mutex<()>>,
-}
-
-impl PeerService for BeginningService {
-    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        let Some((log, step)) = request.decode::<(LogAddress, BeginningStep)>(FORMAT) else {
-            return reply.refuse("this broker cannot read the call; upgrade it");
-        };
-        let Some(broker) = self.broker.upgrade() else {
-            return;
-        };
-        let turn = self.turn.clone();
-        spawn_on(&self.runtime, async move {
-            let _turn = turn.lock().await;
-            let answer = take_step(&broker, &log, step).await;
-            reply.send(ServiceMessage::encode(FORMAT, &answer));
-        });
-    }
+    // Serializes the steps, so that no other step runs between a step's check and its deletion.
+    let turn = Arc::new(Mutex::new(()));
+    starting.answer_peer_calls(
+        FORMAT..=FORMAT,
+        move |broker, call: TakeBeginningStep, _, reply| {
+            let turn = turn.clone();
+            async move {
+                let _turn = turn.lock().await;
+                let answer = take_step(&broker, &call.log, call.step).await;
+                reply.to(&call).send(answer);
+            }
+        },
+    );
 }
 
 async fn take_step(broker: &Broker, log: &LogAddress, step: BeginningStep) -> Result<(), String> {
@@ -222,5 +218,22 @@ fn can_elect(broker: &Broker, group: &GroupHandle) -> bool {
     match group.half_voters().is_empty() {
         true => left > voters.len() / 2,
         false => left == voters.len(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_keeps_its_bytes() {
+        let log = LogAddress {
+            topic: TopicName::new("t").unwrap(),
+            id: model::TopicId::from_bytes([0xab; 16]),
+            partition: PartitionIndex::new(5),
+        };
+        let step = BeginningStep::Found;
+        let head = [&[240, 1, b't'][..], &[0xab; 16], &[5, 2]].concat();
+        assert_eq!(TakeBeginningStep { log, step }.into_message().head, head);
     }
 }

@@ -3,8 +3,7 @@
 //! The head of a peer call is `u8 48`, then the call or its reply in postcard, which encodes fields by position.
 //! Batches travel as the call's bodies.
 
-use std::ops::RangeInclusive;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
@@ -13,23 +12,20 @@ use metadata::placement::PlacementHints;
 use metadata::{CATALOG_SINCE, ClusterState, TopicSpec};
 use model::batch::Batch;
 use model::{
-    Acks, Isolation, Offset, PartitionIndex, ReplicaId, ServiceTopic, SpacePriority, Timestamp,
-    TopicId, TopicName, TransactionNumber,
+    Acks, Isolation, Offset, PartitionIndex, ServiceTopic, SpacePriority, Timestamp, TopicId,
+    TopicName, TransactionNumber,
 };
-use replication::process::spawn_on;
-use replication::{PeerService, ServiceMessage, ServiceReply, TransactionTerms};
+use replication::{PeerCall, ServiceMessage, ServiceReply, TransactionTerms};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
     At, BROKERS_WAIT_MAX, Broker, ChangeError, Destination, FetchError, FetchParams,
-    ListOffsetsError, OffsetAt, PartitionFetch, ProduceBatchError, ProduceRefusal,
+    ListOffsetsError, OffsetAt, PartitionFetch, ProduceBatchError, ProduceRefusal, StartingBroker,
 };
 
 const FORMAT: u8 = 48;
-pub(crate) const LOG_CALLS: RangeInclusive<u8> = FORMAT..=63;
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a pending call checks that the called broker still leads the partition.
@@ -104,7 +100,16 @@ pub enum LogCallError {
 }
 
 #[derive(Serialize, Deserialize)]
-enum LogCall {
+struct LogCall {
+    log: LogAddress,
+    operation: LogOperation,
+    /// The header and the records of each batch to append.
+    #[serde(skip)]
+    bodies: Vec<Bytes>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum LogOperation {
     Read { from: Offset, bytes_max: u64 },
     Wait { from: Offset },
     Find(LogBound),
@@ -112,6 +117,29 @@ enum LogCall {
 }
 
 type LogCallResult = Result<LogExcerpt, LogCallError>;
+
+impl PeerCall for LogCall {
+    const FORMAT: u8 = FORMAT;
+    type Reply = LogCallResult;
+
+    fn into_message(self) -> ServiceMessage {
+        let head = ServiceMessage::encode(FORMAT, &self).head;
+        let bodies = self.bodies;
+        ServiceMessage { head, bodies }
+    }
+
+    fn encode_reply(reply: LogCallResult) -> ServiceMessage {
+        let head = ServiceMessage::encode(FORMAT, &reply).head;
+        let bodies = reply.unwrap_or_default().batches;
+        ServiceMessage { head, bodies }
+    }
+
+    fn decode_reply(message: ServiceMessage) -> Option<LogCallResult> {
+        let reply: LogCallResult = message.decode(FORMAT)?;
+        let batches = message.bodies;
+        Some(reply.map(|excerpt| LogExcerpt { batches, ..excerpt }))
+    }
+}
 
 impl From<ServiceTopic> for LogAddress {
     fn from(topic: ServiceTopic) -> Self {
@@ -168,7 +196,7 @@ impl Broker {
         from: Offset,
         bytes_max: u64,
     ) -> Result<LogExcerpt, LogCallError> {
-        self.call_leader(log, LogCall::Read { from, bytes_max }, Vec::new())
+        self.call_leader(log, LogOperation::Read { from, bytes_max }, Vec::new())
             .await
     }
 
@@ -176,7 +204,7 @@ impl Broker {
     #[boxed]
     pub async fn wait_for_log(&self, log: &LogAddress, from: Offset) -> Result<bool, LogCallError> {
         Ok(self
-            .call_leader(log, LogCall::Wait { from }, Vec::new())
+            .call_leader(log, LogOperation::Wait { from }, Vec::new())
             .await?
             .next
             > from)
@@ -190,7 +218,7 @@ impl Broker {
         bound: LogBound,
     ) -> Result<Offset, LogCallError> {
         Ok(self
-            .call_leader(log, LogCall::Find(bound), Vec::new())
+            .call_leader(log, LogOperation::Find(bound), Vec::new())
             .await?
             .next)
     }
@@ -209,7 +237,7 @@ impl Broker {
                 it.records().clone(),
             ]
         });
-        self.call_leader(log, LogCall::Append(terms), parts.collect())
+        self.call_leader(log, LogOperation::Append(terms), parts.collect())
             .await
             .map(drop)
     }
@@ -218,7 +246,7 @@ impl Broker {
     async fn call_leader(
         &self,
         log: &LogAddress,
-        call: LogCall,
+        operation: LogOperation,
         bodies: Vec<Bytes>,
     ) -> LogCallResult {
         let LogAddress {
@@ -232,16 +260,12 @@ impl Broker {
         let leader = self.leader_of(topic, *partition);
         let to = leader.and_then(|leader| self.current_replica(leader));
         let to = to.ok_or_else(|| failed("no leader is known"))?;
-        let request = ServiceMessage {
+        let call = LogCall {
+            log: log.clone(),
+            operation,
             bodies,
-            ..ServiceMessage::encode(FORMAT, &(log, call))
         };
-        let replied = async {
-            self.replication
-                .call_service(to, request, CALL_TIMEOUT)
-                .await?
-                .await
-        };
+        let replied = self.replication.call_peer(to, call, CALL_TIMEOUT);
         let replaced = async {
             while self.leader_of(topic, *partition) == leader {
                 sleep(LEADER_CHECK_INTERVAL).await;
@@ -252,48 +276,35 @@ impl Broker {
             reply = replied => reply.map_err(|error| failed(&error.to_string()))?,
             () = replaced, if to != self.replica() => return Err(failed("its leader has changed")),
         };
-        let excerpt = reply
-            .decode::<LogCallResult>(FORMAT)
-            .ok_or_else(|| failed("malformed response from its leader"))??;
-        Ok(LogExcerpt {
-            batches: reply.bodies,
-            ..excerpt
-        })
+        reply.ok_or_else(|| failed("malformed response from its leader"))?
     }
 }
 
-pub(crate) struct LogPeerService {
-    pub(crate) broker: Weak<Broker>,
-    pub(crate) runtime: Handle,
+pub(crate) fn register_log_calls(starting: &mut StartingBroker) {
+    starting.answer_peer_calls(FORMAT..=63, |broker, call: LogCall, bodies, reply| {
+        answer(broker, LogCall { bodies, ..call }, reply)
+    });
 }
 
-impl PeerService for LogPeerService {
-    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        let Some((log, call)) = request.decode::<(LogAddress, LogCall)>(FORMAT) else {
-            return reply.refuse("this broker cannot read the call; upgrade it");
-        };
-        let Some(broker) = self.broker.upgrade() else {
-            return;
-        };
-        spawn_on(&self.runtime, async move {
-            let answering = async {
-                match call {
-                    LogCall::Read { from, bytes_max } => {
-                        read(&broker, log, from, Some(bytes_max)).await
-                    }
-                    LogCall::Wait { from } => read(&broker, log, from, None).await,
-                    LogCall::Find(bound) => find(&broker, &log, bound).await,
-                    LogCall::Append(terms) => append(&broker, &log, &request.bodies, terms).await,
-                }
-            };
-            if let Ok(answer) = timeout(CALL_TIMEOUT, answering).await {
-                let head = ServiceMessage::encode(FORMAT, &answer).head;
-                reply.send(ServiceMessage {
-                    head,
-                    bodies: answer.unwrap_or_default().batches,
-                });
+async fn answer(broker: Arc<Broker>, call: LogCall, reply: ServiceReply) {
+    let reply = reply.to(&call);
+    let LogCall {
+        log,
+        operation,
+        bodies,
+    } = call;
+    let answering = async {
+        match operation {
+            LogOperation::Read { from, bytes_max } => {
+                read(&broker, log, from, Some(bytes_max)).await
             }
-        });
+            LogOperation::Wait { from } => read(&broker, log, from, None).await,
+            LogOperation::Find(bound) => find(&broker, &log, bound).await,
+            LogOperation::Append(terms) => append(&broker, &log, &bodies, terms).await,
+        }
+    };
+    if let Ok(answer) = timeout(CALL_TIMEOUT, answering).await {
+        reply.send(answer);
     }
 }
 
@@ -434,4 +445,36 @@ async fn append(
 
 fn unanswered() -> LogCallError {
     LogCallError::Unavailable("the partition has not answered".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_and_its_reply_keep_their_bytes() {
+        let bodies = vec![Bytes::from_static(b"batch")];
+        let call = LogCall {
+            log: LogAddress {
+                topic: TopicName::new("t").unwrap(),
+                id: TopicId::from_bytes([0xab; 16]),
+                partition: PartitionIndex::new(2),
+            },
+            operation: LogOperation::Append(AppendTerms::In(TransactionNumber(9))),
+            bodies: bodies.clone(),
+        };
+        let call = call.into_message();
+        let head = [&[48, 1, b't'][..], &[0xab; 16], &[2, 3, 1, 9]].concat();
+        assert_eq!(call.head, head);
+        assert_eq!(call.bodies, bodies);
+
+        let reply = LogCall::encode_reply(Ok(LogExcerpt {
+            batches: bodies.clone(),
+            next: Offset::new(5),
+            end: Offset::new(300),
+        }));
+        assert_eq!(reply.head[..], [48, 0, 5, 0xac, 2]);
+        let excerpt = LogCall::decode_reply(reply).unwrap().unwrap();
+        assert_eq!(excerpt.batches, bodies);
+    }
 }

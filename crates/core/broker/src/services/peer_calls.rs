@@ -7,8 +7,14 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use model::ReplicaId;
+use replication::process::spawn_on;
 use replication::{PeerService, ServiceMessage, ServiceReply};
+use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
+
+use crate::{Broker, StartingBroker};
 
 #[derive(Default)]
 pub(crate) struct PeerCallRouter(Vec<(RangeInclusive<u8>, Arc<dyn PeerService>)>);
@@ -34,5 +40,42 @@ impl PeerService for PeerCallRouter {
             Some(service) => service.request(from, request, reply),
             None => reply.refuse("this broker has no service for the call; upgrade it"),
         }
+    }
+}
+
+impl StartingBroker {
+    /// Answers each peer call in a task of its own, on the current runtime. A call in the first of `formats` is decoded
+    /// as a `C` and passed to `answer` with its bodies. Calls in the other formats are refused.
+    pub fn answer_peer_calls<C, F>(
+        &mut self,
+        formats: RangeInclusive<u8>,
+        answer: impl Fn(Arc<Broker>, C, Vec<Bytes>, ServiceReply) -> F + Send + Sync + 'static,
+    ) where
+        C: DeserializeOwned + 'static,
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let format = *formats.start();
+        let broker = Arc::downgrade(&self.broker);
+        let runtime = Handle::current();
+        let service = move |request: ServiceMessage, reply: ServiceReply| {
+            let Some(call) = request.decode(format) else {
+                return reply.refuse_unreadable();
+            };
+            // A broker that has stopped drops the call. A refusal would keep the caller from trying its successor.
+            if let Some(broker) = broker.upgrade() {
+                spawn_on(&runtime, answer(broker, call, request.bodies, reply));
+            }
+        };
+        self.add_peer_calls(formats, Arc::new(ClosureService(service)));
+    }
+}
+
+struct ClosureService<F>(F);
+
+impl<F: Fn(ServiceMessage, ServiceReply) + Send + Sync + 'static> PeerService
+    for ClosureService<F>
+{
+    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
+        self.0(request, reply);
     }
 }

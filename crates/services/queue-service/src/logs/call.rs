@@ -88,8 +88,12 @@ async fn call(
     };
     let wait = request.wait();
     let is_poll = matches!(request, LeaderRequest::Poll { .. });
+    let call = QueueCall::Log {
+        log: log.clone(),
+        request,
+    };
     let message = ServiceMessage {
-        head: encode_call(&QueueCall::Log(log.clone(), request), write.priority),
+        head: encode_call(&call, write.priority),
         bodies: encode_batch(write.batch),
     };
     let replication = service.broker.replication();

@@ -10,7 +10,7 @@ use queues::{
 };
 
 use super::leader::ServedLog;
-use super::protocol::{LeaderAnswer, LeaderReply, LeaderRequest, LeaderResult};
+use super::protocol::{LeaderAnswer, LeaderReply, LeaderRequest, LeaderResult, PeekedEntry};
 use super::read::{RELOCATIONS_MAX, keeps_moving, offsets_of};
 use super::reader::{MissingRecord, READ_RECORDS_MAX};
 use super::requests::{ask_about, malformed};
@@ -26,18 +26,16 @@ impl QueueService {
         query: PeekQuery,
     ) -> Result<(Vec<PeekedRecord>, Option<PeekPosition>), QueueError> {
         let answer = ask_about(self, log, Some(query.queue), LeaderRequest::Peek(query)).await?;
-        let LeaderReply::Peeked(messages, next) = answer.reply else {
+        let LeaderReply::Peeked { messages, next } = answer.reply else {
             return Err(malformed());
         };
         let mut records = answer.records.into_iter();
-        let messages = messages
-            .into_iter()
-            .map(|(id, facts, has_record)| PeekedRecord {
-                partition: log.partition,
-                id,
-                facts,
-                record: has_record.then(|| records.next()).flatten(),
-            });
+        let messages = messages.into_iter().map(|entry| PeekedRecord {
+            partition: log.partition,
+            id: entry.id,
+            facts: entry.facts,
+            record: entry.has_record.then(|| records.next()).flatten(),
+        });
         Ok((messages.collect(), next))
     }
 
@@ -47,7 +45,7 @@ impl QueueService {
         queue: QueueNumber,
         consumers: Vec<(QueueSessionId, ConsumerNumber)>,
     ) -> Result<Vec<Option<ConsumerLoad>>, QueueError> {
-        let request = LeaderRequest::Loads(queue, consumers);
+        let request = LeaderRequest::Loads { queue, consumers };
         match ask_about(self, log, Some(queue), request).await?.reply {
             LeaderReply::Loads(loads) => Ok(loads),
             _ => Err(malformed()),
@@ -94,7 +92,11 @@ impl ServedLog {
                 .zip(&mut located)
             {
                 if record != Err(MissingRecord::Absent) {
-                    messages.push((id, facts, record.is_ok()));
+                    messages.push(PeekedEntry {
+                        id,
+                        facts,
+                        has_record: record.is_ok(),
+                    });
                     records.extend(record);
                 }
             }
@@ -111,7 +113,7 @@ impl ServedLog {
             {
                 next.id = next.id.max(MessageId(end.offset.get()));
             }
-            let reply = LeaderReply::Peeked(messages, next);
+            let reply = LeaderReply::Peeked { messages, next };
             return Ok(LeaderAnswer { reply, records });
         }
         Err(keeps_moving())

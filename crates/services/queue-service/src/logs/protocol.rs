@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::batch::{Batch, BatchBuilder, Codec, Record, Records};
-use model::{Offset, ReplicaId, SpacePriority, Timestamp};
+use model::{Offset, SpacePriority, Timestamp};
 use queues::{
     ActionOutcome, ConsumerLoad, ConsumerNumber, DeathReason, DropReason, LeaseRun, LivingState,
     MessageFacts, MessageId, PeekPosition, QueueAction, QueueCounts, QueueNumber, QueueSessionId,
@@ -23,6 +23,7 @@ use replication::{ProposeError, ServiceMessage};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use topology::ConnectionOwner;
 
 use super::QueueLogId;
 use super::records::TRANSFER_BYTES_MAX;
@@ -31,11 +32,14 @@ const VERSION: u8 = 1;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum QueueCall {
-    Log(QueueLogId, LeaderRequest),
-    /// A direct reply for a connection of the called broker: its replica, start and number, and the channel.
-    Reply((ReplicaId, u64, u64), u16),
+    Log {
+        log: QueueLogId,
+        request: LeaderRequest,
+    },
+    /// A direct reply for a connection of the called broker.
+    Reply { to: ConnectionOwner, channel: u16 },
     /// Waits briefly until the called broker has applied this version of the topology.
-    AwaitTopology(u64),
+    AwaitTopology { version: u64 },
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,7 +82,10 @@ pub(super) enum LeaderRequest {
     /// Produces the batch.
     Append,
     Peek(PeekQuery),
-    Loads(QueueNumber, Vec<(QueueSessionId, ConsumerNumber)>),
+    Loads {
+        queue: QueueNumber,
+        consumers: Vec<(QueueSessionId, ConsumerNumber)>,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -137,8 +144,8 @@ pub(super) enum LeaderReply {
     },
     Takeable(u64),
     Counts(Vec<Option<QueueCounts>>),
-    /// For each record: the id, the reason, the failures and the time of death.
-    Dead(Vec<(MessageId, DeathReason, u32, Timestamp)>),
+    /// One entry for each record.
+    Dead(Vec<DeadEntry>),
     /// The offset that was asked for, or that of the next fetch.
     Offset(Offset),
     Done,
@@ -151,9 +158,30 @@ pub(super) enum LeaderReply {
         lease_left: Option<Duration>,
         absent: Vec<LeaseRun>,
     },
-    /// The messages, each with whether the answer has its record, and the position to continue from.
-    Peeked(Vec<(MessageId, MessageFacts, bool)>, Option<PeekPosition>),
+    Peeked {
+        messages: Vec<PeekedEntry>,
+        /// The position to continue from.
+        next: Option<PeekPosition>,
+    },
     Loads(Vec<Option<ConsumerLoad>>),
+}
+
+/// A dead letter without its record.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct DeadEntry {
+    pub(super) id: MessageId,
+    pub(super) reason: DeathReason,
+    pub(super) failures: u32,
+    pub(super) died_at: Timestamp,
+}
+
+/// A peeked message without its record.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct PeekedEntry {
+    pub(super) id: MessageId,
+    pub(super) facts: MessageFacts,
+    /// Whether the answer has the message's record.
+    pub(super) has_record: bool,
 }
 
 /// A reply and its records.
@@ -305,22 +333,39 @@ pub(super) fn decode_answer(message: &ServiceMessage) -> LeaderResult {
     }
 }
 
-type AnsweredDrops = Vec<(usize, usize, u64)>;
+/// The messages that one queue has dropped for one reason.
+#[derive(Serialize, Deserialize)]
+struct AnsweredDrops {
+    /// The queue's index in the reply.
+    index: usize,
+    /// An index into [`DropReason::ALL`]. A newer broker may send a reason that this one does not know.
+    reason: usize,
+    count: u64,
+}
 
-fn drops_of(all: &[Option<QueueCounts>]) -> AnsweredDrops {
+fn drops_of(all: &[Option<QueueCounts>]) -> Vec<AnsweredDrops> {
     let mut drops = Vec::new();
     for (index, counts) in all.iter().enumerate() {
         let reasons = counts.iter().flat_map(|counts| counts.dropped.iter());
-        drops.extend(reasons.map(|(reason, count)| (index, reason as usize, count)));
+        drops.extend(reasons.map(|(reason, count)| AnsweredDrops {
+            index,
+            reason: reason as usize,
+            count,
+        }));
     }
     drops
 }
 
-fn add_drops(all: &mut [Option<QueueCounts>], drops: Option<AnsweredDrops>) {
+fn add_drops(all: &mut [Option<QueueCounts>], drops: Option<Vec<AnsweredDrops>>) {
     for counts in all.iter_mut().flatten() {
         counts.dropped.is_incomplete = drops.is_none();
     }
-    for (index, reason, count) in drops.into_iter().flatten() {
+    for AnsweredDrops {
+        index,
+        reason,
+        count,
+    } in drops.into_iter().flatten()
+    {
         if let Some(Some(counts)) = all.get_mut(index) {
             match DropReason::ALL.get(reason) {
                 Some(reason) => counts.dropped.add(*reason, count),
@@ -332,7 +377,63 @@ fn add_drops(all: &mut [Option<QueueCounts>], drops: Option<AnsweredDrops>) {
 
 #[cfg(test)]
 mod tests {
+    use model::{PartitionIndex, ReplicaId, TopicId, TopicName};
+
     use super::*;
+
+    #[test]
+    fn calls_keep_their_bytes() {
+        let to = ConnectionOwner {
+            replica: ReplicaId::new(2),
+            start: 3,
+            connection: 300,
+        };
+        let reply = QueueCall::Reply { to, channel: 5 };
+        assert_eq!(encode_head(&reply)[..], [1, 1, 2, 3, 0xac, 2, 5]);
+        assert_eq!(
+            encode_head(&QueueCall::AwaitTopology { version: 7 })[..],
+            [1, 2, 7]
+        );
+
+        let log = QueueLogId {
+            topic: TopicName::new("t").unwrap(),
+            id: TopicId::from_bytes([0xab; 16]),
+            partition: PartitionIndex::new(4),
+        };
+        let request = LeaderRequest::Loads {
+            queue: QueueNumber(9),
+            consumers: Vec::new(),
+        };
+        let head = [&[1, 0, 1, b't'][..], &[0xab; 16], &[4, 10, 9, 0]].concat();
+        assert_eq!(encode_head(&QueueCall::Log { log, request }), head);
+    }
+
+    #[test]
+    fn replies_keep_their_bytes() {
+        let head = |reply: LeaderReply| encode_answer(Ok(reply.into())).head;
+        let id = MessageId(9);
+        let dead = LeaderReply::Dead(vec![DeadEntry {
+            id,
+            reason: DeathReason::Overflow,
+            failures: 3,
+            died_at: Timestamp::from_millis(4),
+        }]);
+        assert_eq!(head(dead)[..], [1, 0, 6, 1, 9, 2, 3, 8, 0]);
+
+        let messages = vec![PeekedEntry {
+            id,
+            facts: MessageFacts::default(),
+            has_record: true,
+        }];
+        let next = Some(PeekPosition { priority: 5, id });
+        let peeked = LeaderReply::Peeked { messages, next };
+        assert_eq!(head(peeked)[..], [1, 0, 10, 1, 9, 0, 0, 0, 1, 1, 5, 9, 0]);
+
+        let mut counts = QueueCounts::default();
+        counts.dropped.add(DropReason::Overflow, 7);
+        let counts = LeaderReply::Counts(vec![None, Some(counts)]);
+        assert!(head(counts).ends_with(&[1, 1, 2, 7]));
+    }
 
     #[test]
     fn dropped_messages_follow_an_answer_that_earlier_versions_read() {

@@ -15,7 +15,7 @@ use queues::{
 use tokio::time::{Instant, sleep};
 
 use super::leader::{ServedLog, time_between};
-use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, LeaderResult};
+use super::protocol::{DeadEntry, LeaderAnswer, LeaderFault, LeaderReply, LeaderResult};
 use super::reader::{MissingRecord, READ_RECORDS_MAX, RecordAtOffset};
 use super::round::push_run;
 use super::session::event_weight;
@@ -273,7 +273,12 @@ impl ServedLog {
                     absent.push(MessageRun::one(id));
                     continue;
                 }
-                deaths.push((id, run.reason, run.failures, run.died_at));
+                deaths.push(DeadEntry {
+                    id,
+                    reason: run.reason,
+                    failures: run.failures,
+                    died_at: run.died_at,
+                });
                 records.push(record.unwrap_or(Record {
                     offset: run.located.offset.plus(index),
                     timestamp: run.died_at,

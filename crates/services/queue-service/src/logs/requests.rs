@@ -17,7 +17,8 @@ use topology::{AmqpMessage, ConnectionOwner};
 use super::call::{ask, error_of};
 
 use super::protocol::{
-    LeaderAnswer, LeaderFault, LeaderReply, LeaderRequest, QueueCall, decode_answer, encode_head,
+    DeadEntry, LeaderAnswer, LeaderFault, LeaderReply, LeaderRequest, QueueCall, decode_answer,
+    encode_head,
 };
 use super::{LogPoint, QueueLogId};
 use crate::freshness::SPREAD_WAIT_MAX;
@@ -166,12 +167,12 @@ impl QueueService {
         let LeaderReply::Dead(deaths) = answer.reply else {
             return Err(malformed());
         };
-        let letter = |((id, reason, failures, died_at), record)| DeadLetter {
+        let letter = |(dead, record): (DeadEntry, Record)| DeadLetter {
             partition: log.partition,
-            id,
-            reason,
-            failures,
-            died_at,
+            id: dead.id,
+            reason: dead.reason,
+            failures: dead.failures,
+            died_at: dead.died_at,
             record,
         };
         Ok(deaths.into_iter().zip(answer.records).map(letter).collect())
@@ -242,7 +243,7 @@ impl QueueService {
     /// Waits until another broker has applied this version of the topology. Returns false if the call has failed.
     pub(crate) async fn await_topology_at(&self, other: ReplicaId, version: u64) -> bool {
         let message = ServiceMessage {
-            head: encode_head(&QueueCall::AwaitTopology(version)),
+            head: encode_head(&QueueCall::AwaitTopology { version }),
             bodies: Vec::new(),
         };
         let queued = (self.broker.replication()).call_service(other, message, SPREAD_WAIT_MAX);
@@ -264,7 +265,7 @@ impl QueueService {
         if !self.broker.is_replica_reachable(to.replica) {
             return false;
         }
-        let call = QueueCall::Reply((to.replica, to.start, to.connection), channel);
+        let call = QueueCall::Reply { to, channel };
         let AmqpMessage {
             exchange,
             routing_key,

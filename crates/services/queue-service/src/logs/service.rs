@@ -51,12 +51,12 @@ impl PeerService for QueuePeerService {
             false => SpacePriority::Producing,
         });
         let (log, request) = match call {
-            Some(QueueCall::Log(log, request)) => (log, request),
-            Some(QueueCall::Reply(to, channel)) => {
+            Some(QueueCall::Log { log, request }) => (log, request),
+            Some(QueueCall::Reply { to, channel }) => {
                 let answer = deliver(&service, to, channel, bodies);
                 return reply.send(encode_answer(answer));
             }
-            Some(QueueCall::AwaitTopology(version)) => {
+            Some(QueueCall::AwaitTopology { version }) => {
                 return answer_once_applied(service, version, reply);
             }
             None => return reply.send(encode_answer(Err(LeaderFault::malformed()))),
@@ -95,7 +95,7 @@ fn answer_once_applied(service: Arc<QueueService>, version: u64, reply: ServiceR
 
 fn deliver(
     service: &QueueService,
-    (replica, start, connection): (ReplicaId, u64, u64),
+    to: ConnectionOwner,
     channel: u16,
     bodies: Vec<bytes::Bytes>,
 ) -> LeaderResult {
@@ -106,11 +106,6 @@ fn deliver(
         routing_key,
         properties,
         body,
-    };
-    let to = ConnectionOwner {
-        replica,
-        start,
-        connection,
     };
     match service.deliver_reply(to, channel, message) {
         true => Ok(LeaderReply::Done.into()),
@@ -155,7 +150,7 @@ pub(super) async fn begin(
         } => served.fetch(from, bytes_max, wait).boxed(),
         LeaderRequest::Offset(at) => served.offset(at).boxed(),
         LeaderRequest::Peek(query) => served.peek(query).boxed(),
-        LeaderRequest::Loads(queue, consumers) => {
+        LeaderRequest::Loads { queue, consumers } => {
             std::future::ready(Ok(served.loads(queue, &consumers).into())).boxed()
         }
         LeaderRequest::Append => {

@@ -301,7 +301,7 @@ fn a_purge_lends_its_priority_to_a_refused_acknowledgement_before_it() {
 
 #[test]
 fn a_call_with_a_priority_and_one_without_are_read_by_both_versions() {
-    let call = || QueueCall::AwaitTopology(300);
+    let call = || QueueCall::AwaitTopology { version: 300 };
     for priority in SpacePriority::ALL {
         let head = encode_call(&call(), priority);
         assert_eq!(decode_call(&head), Some((call(), Some(priority))));
