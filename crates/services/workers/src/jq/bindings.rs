@@ -6,7 +6,7 @@ use jaq_core::load::parse::{BinaryOp, Def, Pattern, Term};
 use jaq_core::ops::Math;
 
 use super::syntax::ALTERNATIVE;
-use super::terms::{JqTerm, bind, call, contains, is_single, is_text, pipe};
+use super::terms::{JqTerm, bind, call, comma, contains, is_single, is_text, pipe};
 use super::{index, streams};
 
 const SOURCE: &str = "$!source";
@@ -40,7 +40,7 @@ pub(super) fn destructure<'a>(
 /// `reduce` or `foreach`, whose `steps` are the first state, the update and perhaps the extraction.
 pub(super) fn fold<'a>(
     kind: &'a str,
-    source: Box<JqTerm<'a>>,
+    mut source: Box<JqTerm<'a>>,
     mut pattern: Pattern<&'a str>,
     mut steps: Vec<JqTerm<'a>>,
 ) -> JqTerm<'a> {
@@ -62,6 +62,14 @@ pub(super) fn fold<'a>(
                 call(streams::ADVANCE, [take(update)]),
                 pipe(call(streams::ADVANCED, []), extract),
             ];
+            // jaq reads the source's next value after each output, and would raise an error there before the update's
+            // other outputs. So the variables' values come twice, and jaq reads the repetition instead.
+            let names = variables(&pattern);
+            let values = names.iter().map(|name| Term::Var(*name)).reduce(comma);
+            let twice = pipe(Term::Arr(values.map(Box::new)), comma(Term::Id, Term::Id));
+            let binding = BinaryOp::Pipe(Some(pattern));
+            source = Term::BinOp(source, binding, twice.into()).into();
+            pattern = Pattern::Arr(names.into_iter().map(Pattern::Var).collect());
         }
         _ => {}
     }

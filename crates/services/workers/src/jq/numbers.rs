@@ -46,7 +46,11 @@ pub(super) fn all() -> Vec<JqFunction> {
         }),
         ("fabs", v(0), |(_, value)| {
             bome(as_number(&value).map(|number| match number {
-                Num::Dec(_) if !is_exact(number) => double(number).abs().into(),
+                _ if is_exact(number) => {
+                    exceeds_jq();
+                    absolute(number)
+                }
+                Num::Dec(_) => double(number).abs().into(),
                 _ => absolute(number),
             }))
         }),

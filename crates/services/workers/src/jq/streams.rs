@@ -19,7 +19,7 @@ pub(super) const IF_TRUE: &str = "!true";
 /// The last output of its argument, or null.
 pub(super) const LAST_OR_NULL: &str = "!last";
 /// Runs the update of a `foreach` whose state is wrapped as `[state]`. Each output comes as `[output, null]`, from which
-/// it does not go on, and then comes the next state.
+/// it does not go on. Then comes the next state as `[state, null, null]`, which skips the repetition of the source's value.
 pub(super) const ADVANCE: &str = "!advance";
 /// Unwraps the outputs of [`ADVANCE`], and drops its states.
 pub(super) const ADVANCED: &str = "!advanced";
@@ -43,7 +43,7 @@ pub(super) fn all() -> Vec<JqFunction> {
         }),
         (ADVANCE, filter(), advance),
         (ADVANCED, v(0), |(_, wrapped)| {
-            Box::new(unwrap(wrapped, 2).into_iter().map(Ok))
+            Box::new(unwrap(&wrapped, 2).into_iter().map(Ok))
         }),
     ]
 }
@@ -88,9 +88,12 @@ fn filter() -> Box<[Bind]> {
 }
 
 fn advance<'a>((mut arguments, wrapped): Cv<'a, JqData>) -> ValXs<'a, Val> {
-    let Some(state) = unwrap(wrapped, 1) else {
-        return Box::new(empty());
+    let Some(state) = unwrap(&wrapped, 1) else {
+        let skipping = unwrap(&wrapped, 3).into_iter();
+        return Box::new(skipping.map(|state| Ok(Val::from_iter([state]))));
     };
+    // Otherwise the update would copy the state before it changes it.
+    drop(wrapped);
     let (update, context) = arguments.pop_fun();
     let last = Rc::new(Cell::new(Val::Null));
     let next_state = Rc::clone(&last);
@@ -99,11 +102,12 @@ fn advance<'a>((mut arguments, wrapped): Cv<'a, JqData>) -> ValXs<'a, Val> {
         last.set(output.clone());
         Ok(Val::from_iter([output, Val::Null]))
     });
-    Box::new(outputs.chain(once_with(move || Ok(Val::from_iter([next_state.take()])))))
+    let next = once_with(move || Ok(Val::from_iter([next_state.take(), Val::Null, Val::Null])));
+    Box::new(outputs.chain(next))
 }
 
 /// The first element of an array of that length.
-fn unwrap(wrapped: Val, length: usize) -> Option<Val> {
+fn unwrap(wrapped: &Val, length: usize) -> Option<Val> {
     match wrapped {
         Val::Arr(items) if items.len() == length => items.first().cloned(),
         _ => None,

@@ -18,6 +18,11 @@ pub(super) fn pipe<'a>(left: JqTerm<'a>, right: JqTerm<'a>) -> JqTerm<'a> {
     }
 }
 
+/// `left, right`
+pub(super) fn comma<'a>(left: JqTerm<'a>, right: JqTerm<'a>) -> JqTerm<'a> {
+    Term::BinOp(left.into(), BinaryOp::Comma, right.into())
+}
+
 /// `source as $name | body`
 pub(super) fn bind<'a>(source: JqTerm<'a>, name: &'a str, body: JqTerm<'a>) -> JqTerm<'a> {
     let pattern = Some(Pattern::Var(name));
