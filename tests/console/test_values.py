@@ -39,7 +39,8 @@ class ValueTest(BrowserTest):
         live.tab.wait_for(element("summary", "kept"))
         self.assertNotIn("never", live.tab.text())
         self.assertEqual(self.values("/topics/ledger"), ["kept"])
-        wait_until("the heading counts no marker", lambda: "ledger1 record (" in self.text("/topics/ledger"))
+        # Of the four offsets, one is committed and one may yet be.
+        wait_until("the heading counts no marker", lambda: "ledgerUp to 2 records (" in self.text("/topics/ledger"))
         visitor = self.visitor(f"{brokers.console()}/topics/ledger?from=oldest")
         visitor.follow(element("main a", "Show them too"))
         everything = self.values(visitor.tab.address().removeprefix(brokers.console()))
