@@ -60,13 +60,7 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         server.create("out", 1, false)?;
         if let Server::Strand(broker) = &server {
             let transform = BenchTransform::create(broker.address(), "out", FILTER_AND_MASK)?;
-            let pass = work_off(
-                &server,
-                &scratch,
-                &children_of(broker.process_id())?,
-                1,
-                &mut |it| transform.control(it),
-            )?;
+            let pass = work_off(&server, &scratch, &[], 1, &mut |it| transform.control(it))?;
             return Ok(vec![(LOAD, pass), (JAQ, run_jaq(&jaq, &scratch)?)]);
         }
         let source = scratch.path().join("MaskOrders.java");
@@ -101,8 +95,13 @@ fn work_off(
         write_orders(address, "in", "", BATCHES)?;
         // Markers count too, but are fewer than the records of any transaction.
         let end = stable_offset(address, "out")? + RECORDS / 2;
+        let mut processes = [&server.processes(), processors].concat();
+        // A broker starts its worker on demand, so the worker may be missing before the first pass.
+        if let Server::Strand(broker) = server {
+            processes.extend(children_of(broker.process_id())?);
+        }
         pass = WarmPages::for_mebibytes(RECORDS >> 11, scratch)?.spend_on(|| {
-            measure_processes(&[&server.processes(), processors].concat(), || {
+            measure_processes(&processes, || {
                 let start = Instant::now();
                 control(Resume)?;
                 let is_done = || Ok(stable_offset(address, "out")? >= end);
