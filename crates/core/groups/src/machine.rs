@@ -11,12 +11,14 @@
 //! writer: in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
 
 use bytes::Bytes;
-use serde::Serialize;
+use model::TransactionalId;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::describe::{GroupOverview, listing};
+use super::pending_offsets::{GroupAndProducer, PendingOffsets};
 use super::state::{CoordinatorChange, CoordinatorEntry, CoordinatorState};
-use super::transactions::TransactionPhase;
+use super::transactions::{TransactionPhase, TransactionRecord};
 
 const VERSION: u8 = 1;
 const VERSION_WITH_TRANSACTIONS: u8 = 2;
@@ -105,11 +107,7 @@ impl GroupsMachine {
 
     /// Replaces the state. Fails if the snapshot cannot be read.
     pub fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        // postcard writes a map like a list of pairs.
-        let (state, records, pending) = match snapshot.first() {
-            Some(&VERSION) => (decode(snapshot)?, Vec::new(), Vec::new()),
-            _ => decode_as(VERSION_WITH_TRANSACTIONS, snapshot)?,
-        };
+        let (state, records, pending) = decode_snapshot::<StoredTransaction>(snapshot)?;
         self.groups = state;
         for (id, record) in records {
             self.groups.transactions.put(id, Some(record));
@@ -118,6 +116,38 @@ impl GroupsMachine {
             self.groups.put_pending(key, Some(offsets));
         }
         Ok(())
+    }
+
+    /// Fails where [`Self::restore`] would, but keeps no transactional id in memory.
+    pub fn check(snapshot: &[u8]) -> Result<(), String> {
+        decode_snapshot::<DiscardedTransaction>(snapshot).map(drop)
+    }
+}
+
+type StoredTransaction = (TransactionalId, TransactionRecord);
+
+/// Is decoded like a [`StoredTransaction`], and takes no memory.
+#[derive(Deserialize)]
+#[serde(from = "StoredTransaction")]
+struct DiscardedTransaction;
+
+impl From<StoredTransaction> for DiscardedTransaction {
+    fn from(_: StoredTransaction) -> Self {
+        Self
+    }
+}
+
+/// The state, its transactions and its pending offsets. postcard writes a map like a list of pairs.
+type SnapshotSections<T> = (
+    CoordinatorState,
+    Vec<T>,
+    Vec<(GroupAndProducer, PendingOffsets)>,
+);
+
+fn decode_snapshot<T: DeserializeOwned>(snapshot: &[u8]) -> Result<SnapshotSections<T>, String> {
+    match snapshot.first() {
+        Some(&VERSION) => Ok((decode(snapshot)?, Vec::new(), Vec::new())),
+        _ => decode_as(VERSION_WITH_TRANSACTIONS, snapshot),
     }
 }
 

@@ -196,7 +196,10 @@ impl Stage {
             }
         }
         let mut restored = GroupsMachine::default();
-        restored.restore(&self.follower.snapshot()).unwrap();
+        let snapshot = self.follower.snapshot();
+        GroupsMachine::check(&snapshot).unwrap();
+        assert!(GroupsMachine::check(&snapshot[..snapshot.len() - 1]).is_err());
+        restored.restore(&snapshot).unwrap();
         assert_eq!(restored.groups(), self.machine.groups());
         answer
     }
