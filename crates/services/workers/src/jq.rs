@@ -56,9 +56,8 @@ pub(crate) struct JqProgram {
     pub(crate) may_replace_key: bool,
     /// Whether it may replace keys, or choose records by them.
     pub(crate) may_hide_key: bool,
-    /// Whether it lets Protobuf fields pass that their schema lacks.
-    pub(crate) keeps_unknown: bool,
-    pub(crate) drops_unknown: bool,
+    /// Whether its first step keeps or drops the Protobuf fields that a value's schema lacks.
+    pub(crate) handles_unknown: bool,
     reads_headers: bool,
     /// The only fields of its input that it reads or changes, if that is evident.
     pub(crate) fields: Option<Vec<String>>,
@@ -78,8 +77,11 @@ impl JqProgram {
         let fields = fields::used_by(&body);
         let may_replace_key = keys::may_replace(&mut body);
         let may_hide_key = may_replace_key || keys::may_choose_by(&mut body);
-        let names = ["emit", "$key", "$headers", "keep_unknown", "drop_unknown"];
-        let [emits, reads_key, reads_headers, keeps_unknown, drops_unknown] = names.map(|wanted| {
+        let handles_unknown = matches!(
+            terms::first_step(&body),
+            Term::Call("keep_unknown" | "drop_unknown", _)
+        );
+        let [emits, reads_key, reads_headers] = ["emit", "$key", "$headers"].map(|wanted| {
             let is_use = |it: &Term<&str>| matches!(it, Term::Call(name, _) | Term::Var(name) if *name == wanted);
             terms::contains(&mut body, &is_use)
         });
@@ -89,8 +91,7 @@ impl JqProgram {
             reads_key,
             may_replace_key,
             may_hide_key,
-            keeps_unknown,
-            drops_unknown,
+            handles_unknown,
             reads_headers,
             fields,
         })

@@ -33,6 +33,14 @@ pub(super) fn string(text: &str) -> JqTerm<'_> {
     Term::Str(None, vec![StrPart::Str(text)])
 }
 
+/// The term that all of a pipeline's input passes first.
+pub(super) fn first_step<'t, 'a>(term: &'t JqTerm<'a>) -> &'t JqTerm<'a> {
+    match term {
+        Term::BinOp(first, BinaryOp::Pipe(None), _) | Term::Def(_, first) => first_step(first),
+        step => step,
+    }
+}
+
 /// Whether the term is a string without interpolation.
 pub(super) fn is_text(term: &JqTerm<'_>) -> bool {
     matches!(term, Term::Str(_, parts) if !parts.iter().any(|it| matches!(it, StrPart::Term(_))))

@@ -244,15 +244,6 @@ impl<'a> RecordTransformer<'a> {
         to: usize,
         context: &mut JobContext<'_>,
     ) -> Result<Option<Bytes>, RecordFailure> {
-        // The output alone does not show them: `tojson` would hide them in a string.
-        if input.has_unknown_fields
-            && !self.program.keeps_unknown
-            && (!self.program.drops_unknown || has_unknown_fields(value))
-        {
-            return Err(at(Output)(Misfit::new(
-                "the value has Protobuf fields that its schema lacks, which `del` and masks do not reach; begin the program with `drop_unknown |` or `keep_unknown |`",
-            )));
-        }
         let marks = Some(&input.marks);
         let encoded = match (&self.output, &input.format) {
             (None, ValueFormat::Framed(own)) => {
@@ -266,6 +257,12 @@ impl<'a> RecordTransformer<'a> {
             }
             (Some(format), _) | (None, format) => format.encode(value, marks, input.bytes),
         };
+        // The output alone does not show them: `tojson` would hide them in a string.
+        if input.has_unknown_fields && !self.program.handles_unknown {
+            return Err(at(Output)(Misfit::new(
+                "the value has Protobuf fields that its schema lacks, which `del` and masks do not reach; begin the program with `drop_unknown |` or `keep_unknown |`",
+            )));
+        }
         encoded.map(Some).map_err(at(Output))
     }
 

@@ -180,16 +180,16 @@ fn a_changed_value_has_unknown_fields_only_if_the_program_keeps_them() {
         ".a += 1",
         "del(.name) | tojson",
         "{a}",
-        ".a |= drop_unknown",
+        "tojson | drop_unknown",
     ] {
         assert_fails(fixture.run(program, &input), "`drop_unknown |`");
     }
     assert_eq!(
-        fixture.run(".a += 1 | drop_unknown", &input),
+        fixture.run("drop_unknown | .a += 1", &input),
         Ok(framed(b"\x08\x02\x13\x08\x05\x14"))
     );
     assert_eq!(
-        fixture.run(".a += 1 | keep_unknown", &input),
+        fixture.run("keep_unknown | .a += 1", &input),
         Ok(framed(b"\x08\x02\x13\x08\x05\x10\x06\x14\x4a\x03ann"))
     );
     assert_eq!(
