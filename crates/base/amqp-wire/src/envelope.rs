@@ -10,6 +10,9 @@ use crate::{BasicProperties, FieldValue};
 
 /// The name of the record's header.
 pub const ENVELOPE_HEADER: &[u8] = b"amqp";
+
+/// The name of a second header, which holds a routing key that is not UTF-8.
+pub const ROUTING_KEY_HEADER: &[u8] = b"amqp-key";
 /// The message's header that is the record's key.
 pub const PARTITION_KEY: &str = "x-partition-key";
 

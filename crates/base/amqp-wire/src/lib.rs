@@ -25,7 +25,7 @@ mod short_text;
 mod table;
 
 pub use amqplain::parse_amqplain;
-pub use envelope::{ENVELOPE_HEADER, PARTITION_KEY, RecordEnvelope};
+pub use envelope::{ENVELOPE_HEADER, PARTITION_KEY, ROUTING_KEY_HEADER, RecordEnvelope};
 pub use error::{AmqpDecodeError, AmqpFieldError};
 pub use frame::write::{
     body_frame_bytes_max, put_body_frame_start, put_content, put_content_header, put_frame_end,

@@ -14,7 +14,8 @@
 //! becomes `x-partition-key`.
 
 use amqp_wire::{
-    ENVELOPE_HEADER, PARTITION_KEY, RecordEnvelope, RoutingKey, SHORT_STRING_BYTES_MAX, ShortText,
+    ENVELOPE_HEADER, PARTITION_KEY, ROUTING_KEY_HEADER, RecordEnvelope, RoutingKey,
+    SHORT_STRING_BYTES_MAX, ShortText,
 };
 use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
@@ -22,7 +23,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BasicProperties, FieldTable, FieldValue};
 
-const KEY_HEADER: &[u8] = b"amqp-key";
 pub(crate) const BCC_HEADER: &[u8] = b"amqp-bcc";
 pub(crate) const DEATHS_HEADER: &[u8] = b"amqp-deaths";
 /// The record header that says how far a stream has been imported.
@@ -74,7 +74,7 @@ impl AmqpMessage {
     /// All but the body.
     fn unpack(record: &Record) -> Option<Self> {
         let envelope = RecordEnvelope::decode(header_of(record, ENVELOPE_HEADER)?)?;
-        let received = header_of(record, KEY_HEADER);
+        let received = header_of(record, ROUTING_KEY_HEADER);
         let received = received.filter(|key| key.len() <= SHORT_STRING_BYTES_MAX);
         Some(Self {
             exchange: envelope.exchange,
@@ -89,7 +89,7 @@ impl AmqpMessage {
 pub fn is_amqp_record_header(key: &[u8]) -> bool {
     [
         ENVELOPE_HEADER,
-        KEY_HEADER,
+        ROUTING_KEY_HEADER,
         BCC_HEADER,
         DEATHS_HEADER,
         IMPORT_HEADER,
@@ -105,7 +105,7 @@ pub(crate) fn envelope_headers(message: &AmqpMessage, properties: &[u8]) -> Vec<
     }
     let text = ShortText::from(&*RoutingKey::text_of(key));
     let received = RecordHeader {
-        key: Bytes::from_static(KEY_HEADER),
+        key: Bytes::from_static(ROUTING_KEY_HEADER),
         value: Some(key.clone()),
     };
     vec![envelope(exchange, text.as_bytes(), properties), received]

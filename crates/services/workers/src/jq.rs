@@ -24,7 +24,7 @@ mod terms;
 mod tests;
 mod times;
 
-use amqp_wire::ENVELOPE_HEADER;
+use amqp_wire::{ENVELOPE_HEADER, ROUTING_KEY_HEADER};
 use bytes::Bytes;
 use formats::framing::RecordPart;
 use formats::{Misfit, Val};
@@ -43,8 +43,6 @@ const VARIABLES: [&str; 5] = ["$key", "$headers", "$timestamp", "$partition", "$
 const IMPURE: &str = "env $ENV now input inputs input_filename input_line_number localtime strflocaltime halt halt_error debug stderr get_search_list get_jq_origin get_prog_origin modulemeta";
 /// jaq's definitions that need what it has only with its own regular expressions, time zones and mathematics.
 const UNAVAILABLE: &str = "capture_of_match scan_ scan split splits sub gsub todate @htmld";
-/// Beside an envelope, an AMQP message's routing key that is not UTF-8.
-const ROUTING_KEY_HEADER: &[u8] = b"amqp-key";
 
 type JqData = JustLut<Val>;
 type JqFunction = jaq_core::native::Filter<jaq_core::RunPtr<JqData>>;
