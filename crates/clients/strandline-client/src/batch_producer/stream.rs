@@ -1,18 +1,18 @@
-//! The non-idempotent producer's stream.
+//! The non-idempotent producer's stream, and the reading of responses that both drivers share.
 
 use std::collections::VecDeque;
 use std::future::ready;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, TryFutureExt};
+use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryFutureExt};
 use model::Acks;
 use rpc::v1;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Response, Status};
+use tonic::{Response, Status, Streaming};
 
 use super::delivery::Delivered;
 use super::gate::SendGate;
@@ -24,8 +24,7 @@ use crate::security::TokenInUse;
 
 const TOKEN_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
-type ProduceResponseStream =
-    Pin<Box<dyn Stream<Item = Result<v1::ProduceStreamResponse, Status>> + Send>>;
+type ProduceResponseStream<'a> = BoxStream<'a, Result<v1::ProduceStreamResponse, Status>>;
 
 /// A produce stream. It accepts batches while it is still being opened.
 pub(super) struct ProduceStream {
@@ -34,7 +33,7 @@ pub(super) struct ProduceStream {
     /// Bounded by the producer's window. `None` once all is sent.
     outbound: Option<mpsc::UnboundedSender<v1::ProduceStreamRequest>>,
     exit: Arc<StreamOutlet>,
-    responses: ProduceResponseStream,
+    responses: ProduceResponseStream<'static>,
     token: TokenInUse,
     /// When the token's file was last found unchanged.
     token_checked: Instant,
@@ -67,18 +66,12 @@ impl ProduceStream {
             }
             opened.map(Response::into_inner)
         };
-        let in_use = token.clone();
-        let check = move |response: Result<v1::ProduceStreamResponse, Status>| {
-            let response = response.map_err(|status| token.explain(status))?;
-            let checked = token.check(response.results.iter().map(|result| &result.error));
-            checked.map(|()| response)
-        };
         Self {
             address,
             outbound: Some(outbound),
             exit,
-            responses: Box::pin(call.try_flatten_stream().map(check)),
-            token: in_use,
+            responses: checked_responses(call, token.clone()),
+            token,
             token_checked: Instant::now(),
             _severing: severing,
         }
@@ -141,6 +134,20 @@ impl ProduceStream {
         let mut unacknowledged = self.exit.unacknowledged();
         (self.exit.gate.shut(), std::mem::take(&mut unacknowledged))
     }
+}
+
+/// The responses of a produce call; a failure to open it is the only item. If the broker rejects a token that has been
+/// renewed since, the item is a disconnect, so that the driver opens a new stream.
+pub(super) fn checked_responses<'a>(
+    call: impl Future<Output = Result<Streaming<v1::ProduceStreamResponse>, Status>> + Send + 'a,
+    token: TokenInUse,
+) -> ProduceResponseStream<'a> {
+    let check = move |response: Result<v1::ProduceStreamResponse, Status>| {
+        let response = response.map_err(|status| token.explain(status))?;
+        let checked = token.check(response.results.iter().map(|result| &result.error));
+        checked.map(|()| response)
+    };
+    Box::pin(call.try_flatten_stream().map(check))
 }
 
 impl StreamOutlet {

@@ -11,9 +11,10 @@ use rpc::v1;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::super::gate::SendGate;
+use super::super::stream::checked_responses;
 use crate::call_error::CallError;
 use crate::close_guard::ConnectionCloseGuard;
 use crate::security::TokenInUse;
@@ -67,32 +68,25 @@ impl ProducerConnection {
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(passes.pass()));
         let opening = Arc::clone(&gate);
         tokio::spawn(async move {
-            let ended = match api.produce_stream(messages).await {
-                Err(status) => {
-                    opening.fail_to_open(&status);
-                    Some(status)
+            let call = async {
+                let opened = api.produce_stream(messages).await;
+                if let Err(status) = &opened {
+                    opening.fail_to_open(status);
                 }
-                Ok(responses) => {
-                    let mut responses = responses.into_inner();
-                    loop {
-                        match responses.message().await {
-                            Ok(Some(response)) => {
-                                let errors = response.results.iter().map(|result| &result.error);
-                                if let Err(status) = token.check(errors) {
-                                    break Some(status);
-                                }
-                                let results = ProducerEvent::Results(number, response.results);
-                                if events.send(results).is_err() {
-                                    return;
-                                }
-                            }
-                            Ok(None) => break None,
-                            Err(status) => break Some(status),
-                        }
-                    }
+                opened.map(Response::into_inner)
+            };
+            let mut responses = checked_responses(call, token);
+            let ended = loop {
+                let results = match responses.next().await {
+                    Some(Ok(response)) => ProducerEvent::Results(number, response.results),
+                    Some(Err(status)) => break Some(status),
+                    None => break None,
+                };
+                if events.send(results).is_err() {
+                    return;
                 }
             };
-            let ended = ended.map(|status| token.explain(status));
+            drop(responses);
             // The producer may have been dropped.
             let _ = events.send(ProducerEvent::Ended(number, ended));
         });
