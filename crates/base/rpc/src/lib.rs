@@ -8,6 +8,7 @@ pub mod codec;
 mod enums;
 mod error;
 mod fields;
+pub mod http_gate;
 pub mod local;
 mod positions;
 mod reason;

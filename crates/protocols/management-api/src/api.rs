@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes, to_bytes};
-use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
+use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, Method, Request, StatusCode};
 use axum::response::Response;
 use boxed::boxed;
 use model::access::UserTag;
-use model::host::is_own_host;
 use percent_encoding::percent_decode_str;
+use rpc::http_gate::{check_origin_and_host, check_tls};
 use rpc::local::LocalApi;
 use rpc::v1::{self, Operation};
 use serde_json::Value;
@@ -98,12 +98,8 @@ impl ManagementApi {
         is_encrypted: bool,
         request: Request<Body>,
     ) -> Response {
-        if self.settings.requires_tls && !is_encrypted {
-            return ManagementError::new(
-                StatusCode::FORBIDDEN,
-                "this broker requires TLS; use https:// with the same port",
-            )
-            .respond();
+        if let Err(reason) = check_tls(self.settings.requires_tls, is_encrypted) {
+            return ManagementError::new(StatusCode::FORBIDDEN, reason).respond();
         }
         let (head, body) = request.into_parts();
         let is_read = head.method.is_safe();
@@ -124,7 +120,8 @@ impl ManagementApi {
     }
 
     async fn answer(self: Arc<Self>, origin: Extensions, head: Parts, body: Body) -> ApiResult {
-        self.check_not_of_a_page(&head)?;
+        check_origin_and_host(&head, &self.settings.host_names)
+            .map_err(|reason| ManagementError::new(StatusCode::FORBIDDEN, reason))?;
         let path = segments(head.uri.path())?;
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let mut call = self.identify(origin, &head).await?;
@@ -160,25 +157,6 @@ impl ManagementApi {
             })?;
         }
         routes::answer(&call, &head.method, &path).await
-    }
-
-    /// No page is served here, so whatever a page sends comes from another site.
-    fn check_not_of_a_page(&self, head: &Parts) -> ApiResult<()> {
-        let headers = &head.headers;
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-        let host = host.or(head.uri.authority().map(|authority| authority.as_str()));
-        let reason = if headers.contains_key(ORIGIN)
-            || headers
-                .get("sec-fetch-site")
-                .is_some_and(|site| site != "none")
-        {
-            "web pages cannot use this API; send the request without the headers Origin and Sec-Fetch-Site"
-        } else if !host.is_some_and(|host| is_own_host(host, &self.settings.host_names)) {
-            "the broker does not know this host name; use its IP address, or start it with --console-hosts NAME"
-        } else {
-            return Ok(());
-        };
-        Err(ManagementError::new(StatusCode::FORBIDDEN, reason))
     }
 
     async fn identify(

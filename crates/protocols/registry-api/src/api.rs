@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use boxed::boxed;
 use broker::HeaderLogins;
 use futures_util::TryStreamExt;
-use model::host::is_own_host;
 use percent_encoding::percent_decode_str;
 use registry::{CODE, RegistryFault, RegistryResult, SchemaRegistry};
+use rpc::http_gate::{check_origin_and_host, check_tls};
 use rpc::{Reason, Retry, v1};
 use rpc_errors::{denied, login_failure};
 use serde_json::json;
@@ -108,7 +108,8 @@ impl RegistryApi {
         head: &Parts,
         body: Body,
     ) -> RegistryResult<String> {
-        self.check_sender(head, logins.origin().is_encrypted)
+        check_tls(self.settings.requires_tls, logins.origin().is_encrypted)
+            .and_then(|()| check_origin_and_host(head, &self.settings.host_names))
             .map_err(|reason| failure(403, reason))?;
         let broker = &self.registry.broker;
         let caller = logins
@@ -185,33 +186,6 @@ impl RegistryApi {
             bytes.extend_from_slice(&chunk);
         }
         Ok((bytes.into(), memory))
-    }
-
-    /// No page is served here, so whatever a page sends comes from another site.
-    fn check_sender(&self, head: &Parts, is_encrypted: bool) -> Result<(), &'static str> {
-        let host = head
-            .headers
-            .get(HOST)
-            .and_then(|host| host.to_str().ok())
-            .or(head.uri.authority().map(|it| it.as_str()));
-        if self.settings.requires_tls && !is_encrypted {
-            Err("this broker requires TLS; use https:// with the same port")
-        } else if head.headers.contains_key(ORIGIN)
-            || head
-                .headers
-                .get("sec-fetch-site")
-                .is_some_and(|site| site != "none")
-        {
-            Err(
-                "web pages cannot use this API; send the request without the headers Origin and Sec-Fetch-Site",
-            )
-        } else if !host.is_some_and(|host| is_own_host(host, &self.settings.host_names)) {
-            Err(
-                "the broker does not know this host name; use its IP address, or start it with --console-hosts NAME",
-            )
-        } else {
-            Ok(())
-        }
     }
 }
 
