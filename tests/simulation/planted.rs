@@ -7,11 +7,10 @@
 //! does both in one step. Even the schedule that loses most in between misses it. The log store test
 //! `what_is_said_to_be_committed_at_a_start_is_never_ahead_of_the_log` in `replication` covers it.
 
-use std::fmt::Debug;
 use std::io::Write as _;
 
-use queues::planted::QueueBug;
-use segment_log::planted::{Bug, plant};
+use model::planted::Bug;
+pub(crate) use model::planted::plant_by_name;
 
 use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
@@ -21,16 +20,6 @@ use crate::run::{BY_CHECKER, SOLE_SEEDS, Subject};
 
 /// Most seeds that a bug may stay hidden from.
 const SEEDS_MAX: u64 = 300;
-
-pub(crate) fn plant_by_name(name: &str) {
-    if let Some(bug) = Bug::named(name) {
-        plant(bug);
-    }
-    let mut of_queues = QueueBug::ALL.into_iter();
-    if let Some(bug) = of_queues.find(|bug| format!("{bug:?}") == name) {
-        queues::planted::plant(bug);
-    }
-}
 
 /// What must detect a bug.
 #[derive(Clone, Copy)]
@@ -56,7 +45,7 @@ fn is_found(bug: Bug, stored: u64, by: By, faults: &[Fault], schedule: Option<Sc
     is_found_in(bug, stored, by, wanted);
 }
 
-fn is_found_in(bug: impl Debug, stored: u64, by: By, wanted: Wanted) {
+fn is_found_in(bug: Bug, stored: u64, by: By, wanted: Wanted) {
     let wanted = Wanted {
         bug: Some(format!("{bug:?}")),
         ..wanted
@@ -159,12 +148,12 @@ fn a_stale_journaled_end_is_found() {
 
 macro_rules! found_in_queues {
     ($($name:ident: $bug:ident in $seed:literal by $rule:literal,)*) => {
-        const _: () = assert!([$(QueueBug::$bug),*].len() == QueueBug::ALL.len());
+        const _: () = assert!([$(Bug::$bug),*].len() == Bug::OF_QUEUES.len());
 
         $(#[test]
         fn $name() {
             let wanted = Wanted::of(Subject::Queues);
-            is_found_in(QueueBug::$bug, $seed, By::QueueRule($rule), wanted);
+            is_found_in(Bug::$bug, $seed, By::QueueRule($rule), wanted);
         })*
     };
 }

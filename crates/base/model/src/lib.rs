@@ -16,6 +16,8 @@ pub mod id;
 pub mod limits;
 pub mod name;
 pub mod partitioner;
+#[doc(hidden)]
+pub mod planted;
 pub mod ports;
 pub mod position;
 mod service_topic;

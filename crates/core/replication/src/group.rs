@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use boxed::boxed;
 use futures_util::future::BoxFuture;
+use model::planted::Bug;
 use model::{Clock, Durability, GroupId, ReplicaId, Term};
 use parking_lot::Mutex;
 use peers::{Peers, Registration};
-use segment_log::planted::{self, Bug};
 use segment_log::{LogDirectory, LogSettings};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
@@ -176,7 +176,7 @@ impl RaftGroup {
 
     /// Whether this replica has applied an entry of the newest term, and therefore everything committed before it.
     fn has_applied_own_term(&self, leadership: &Leadership) -> bool {
-        self.shared.applied_term() == leadership.term || planted::has(Bug::ServeBeforeOwnTerm)
+        self.shared.applied_term() == leadership.term || Bug::ServeBeforeOwnTerm.is_planted()
     }
 
     /// Waits until a newly elected replica serves and `bytes` fit in the uncommitted budget. Returns the term to

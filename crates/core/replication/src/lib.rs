@@ -75,5 +75,5 @@ pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
     FetchedBatches, FilePart, JournalGeneration, Log, LogSettings, NoSpace, OpenLogError,
     REPAIR_ADVICE, ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SettleError,
-    SettledEnd, SettledEntry, SettledFiles, SettledWriter, SyncFailed, TermEnd, planted,
+    SettledEnd, SettledEntry, SettledFiles, SettledWriter, SyncFailed, TermEnd,
 };

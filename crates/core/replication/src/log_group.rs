@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 
 use boxed::boxed;
 use model::batch::{Batch, BatchHeader, ProducerStamp};
+use model::planted::Bug;
 use model::{Isolation, Offset, SpacePriority, Timestamp};
-use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, SegmentInfo};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -218,8 +218,7 @@ impl LogGroup {
     /// The high watermark, confirmed by a quorum, for ListOffsets(latest).
     #[boxed]
     pub async fn latest(&self) -> Result<Offset, ReadIndexError> {
-        // Planted bug: skips the confirmation.
-        if !(planted::has(Bug::StaleLatest) && self.group.serves()) {
+        if !(Bug::StaleLatest.is_planted() && self.group.serves()) {
             self.group.confirm().await?;
         }
         Ok(self.ends().high_watermark)
@@ -252,7 +251,7 @@ impl LogGroup {
         }
         let log = self.log();
         let mut up_to = ends.end_for(isolation);
-        if planted::has(Bug::ReadUncommitted) {
+        if Bug::ReadUncommitted.is_planted() {
             up_to = log.ends().end_offset;
         }
         if log.failed().is_some() {

@@ -28,8 +28,6 @@ pub mod fuzzing;
 pub mod journal;
 pub mod log;
 mod meters;
-#[doc(hidden)]
-pub mod planted;
 mod recorded_ends;
 mod repair;
 mod runs;

@@ -6,13 +6,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use model::planted::Bug;
 use model::{LogIndex, Offset};
 use parking_lot::Mutex;
 
 use crate::append_journal::JournalPosition;
 use crate::disk::Disk;
 use crate::journal::{JournalError, KEY_BYTES_MAX, KeyedJournal, Values};
-use crate::planted::{self, Bug};
 use crate::small_file::PayloadReader;
 
 pub(crate) const RECORDED_ENDS_FILE: &str = "noted-ends";
@@ -98,7 +98,7 @@ impl RecordedEnds {
             return Ok(());
         };
         match end {
-            Some(_) if planted::has(Bug::KeepNotedEnd) => return Ok(()),
+            Some(_) if Bug::KeepNotedEnd.is_planted() => return Ok(()),
             Some(end) if recorded <= end => return Ok(()),
             Some(end) => self.record(log, end)?,
             None => self.put(key(log), Vec::new())?,

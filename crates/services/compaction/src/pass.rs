@@ -9,8 +9,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::batch::{Batch, KeyedBatch, KeyedRecord};
+use model::planted::Bug;
 use model::{Isolation, Offset, SpacePriority, Timestamp};
-use replication::planted::{self, Bug};
 use replication::{
     CleaningOrder, LogGroup, ReadFromError, SettleError, SettledEnd, SettledEntry, SettledFiles,
     SettledWriter,
@@ -364,7 +364,7 @@ impl CleaningPass {
         if read.next_offset <= from {
             return Err(self.failure(format!("offset {from} cannot be read")));
         }
-        if planted::has(Bug::SupersedeByAborted) && !self.unmapped.is_empty() {
+        if Bug::SupersedeByAborted.is_planted() && !self.unmapped.is_empty() {
             read.aborted.clear();
         }
         read.retain_records();

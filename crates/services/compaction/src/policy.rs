@@ -5,8 +5,8 @@
 //! reader that has seen one has that long to reach its tombstone.
 
 use metadata::TopicConfig;
+use model::planted::Bug;
 use model::{Offset, Timestamp};
-use replication::planted::{self, Bug};
 use replication::{CleaningOrder, LogGroup, SegmentInfo};
 
 /// A partition at its leader.
@@ -104,7 +104,7 @@ impl CleaningFacts {
         } = self.ordered;
         if horizon < barrier {
             let is_due = barrier_time.plus(config.tombstone_retention) <= self.now
-                || planted::has(Bug::DropTombstonesEarly);
+                || Bug::DropTombstonesEarly.is_planted();
             return is_due.then(|| CleaningOrder {
                 horizon: barrier,
                 ..CleaningOrder::default()

@@ -12,12 +12,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet, Vector};
+use model::planted::Bug;
 use model::{Offset, ReplicaId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use self::index::{QueueIndexes, QueueMarks};
 pub use self::pace::LARGE_STEP_RUNS;
-use crate::planted::{self, QueueBug};
 use crate::queue::{EngineQueue, WindowCursor};
 use crate::records::RecordTable;
 use crate::runs::ALL_IDS;
@@ -209,7 +209,7 @@ impl QueueEngine {
             return ActionOutcome::SessionEnded;
         };
         let is_repeated = round.sequence <= applied;
-        if is_repeated && !planted::has(QueueBug::ApplyRoundTwice) {
+        if is_repeated && !Bug::ApplyRoundTwice.is_planted() {
             return ActionOutcome::Applied;
         }
         if round.sequence.saturating_sub(applied) > 1 {

@@ -23,7 +23,6 @@ mod format;
 mod id;
 mod message;
 mod pages;
-pub mod planted;
 mod queue;
 mod ready;
 mod records;

@@ -4,9 +4,9 @@ use std::iter;
 use std::time::Duration;
 
 use model::Timestamp;
+use model::planted::Bug;
 use serde::{Deserialize, Serialize};
 
-use crate::planted::{self, QueueBug};
 use crate::runs::RunState;
 use crate::{ConsumerNumber, DeathReason, LeaseClaim, OwnerTag, QueueSessionId};
 
@@ -139,7 +139,7 @@ impl HeldState {
             LeaseClaim::Serial(serial) => serial == self.message.serial,
             LeaseClaim::Owner(owner) => self.holder == LeaseHolder::Request(Some(owner)),
         };
-        (is_named || planted::has(QueueBug::SettleStaleLease))
+        (is_named || Bug::SettleStaleLease.is_planted())
             && self.until.is_none_or(|until| now < until)
     }
 }

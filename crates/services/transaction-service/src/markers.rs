@@ -11,8 +11,8 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use groups::EndPendingOffsets;
 use model::batch::TransactionMarker;
+use model::planted::Bug;
 use model::{BrokerId, ProducerIdAndEpoch, TransactionNumber, TransactionOutcome, TransactionalId};
-use replication::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -192,7 +192,7 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
                 group: group.clone(),
                 producer: producer.id,
                 number,
-                outcome: match planted::has(Bug::CommitAbortedOffsets) {
+                outcome: match Bug::CommitAbortedOffsets.is_planted() {
                     true => TransactionOutcome::Commit,
                     false => outcome,
                 },
@@ -200,7 +200,7 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
             let ended = broker.end_pending_offsets(request).await;
             ended.map_err(|error| error.to_string())
         }
-        _ if planted::has(Bug::SkipAbortMarkers) && outcome == TransactionOutcome::Abort => Ok(()),
+        _ if Bug::SkipAbortMarkers.is_planted() && outcome == TransactionOutcome::Abort => Ok(()),
         Participant::Partition(of) => {
             let topic = broker.topic_of_id(of.topic);
             let topic = topic.ok_or("its leader does not know the topic")?;
@@ -209,8 +209,7 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
             located.check_id(Some(of.topic)).map_err(explain)?;
             let marker = TransactionMarker {
                 producer,
-                outcome: match planted::has(Bug::AbortInSecondPartition) && of.partition.get() == 1
-                {
+                outcome: match Bug::AbortInSecondPartition.is_planted() && of.partition.get() == 1 {
                     true => TransactionOutcome::Abort,
                     false => outcome,
                 },

@@ -9,8 +9,8 @@ use groups::{
     CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, GroupsMachine, TransactionAction,
     TransactionError, TransactionGrant, TransactionRecord, TransactionRequest,
 };
+use model::planted::Bug;
 use model::{ProducerId, TransactionNumber, TransactionalId};
-use replication::planted::{self, Bug};
 use tokio::sync::Notify;
 
 use super::coordinator::confirm;
@@ -25,7 +25,7 @@ impl NextTransactions {
     /// The next transaction number at the coordinator of `id`. The id's transactions with a lower number had begun when
     /// this value was taken.
     pub fn of(&self, id: &TransactionalId) -> TransactionNumber {
-        if planted::has(Bug::TrustOldConnections) {
+        if Bug::TrustOldConnections.is_planted() {
             return TransactionNumber(u64::MAX);
         }
         self.0[coordinator_number(id.coordinator_key())]
@@ -53,7 +53,7 @@ impl Broker {
         spare: Option<ProducerId>,
     ) -> Result<TransactionGrant, TransactionError> {
         let refuses =
-            planted::has(Bug::RefuseWhenInDoubt) && matches!(action, TransactionAction::End(..));
+            Bug::RefuseWhenInDoubt.is_planted() && matches!(action, TransactionAction::End(..));
         let request = TransactionRequest::new(id.clone(), action, spare);
         self.call_coordinator(request)
             .await

@@ -16,8 +16,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use model::batch::BatchHeader;
+use model::planted::Bug;
 use model::{PartitionIndex, ProducerId, TopicName};
-use replication::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::Destination;
@@ -116,7 +116,7 @@ impl RecentRefusals {
         batch: BatchSequence,
         submitted: Instant,
     ) -> Result<BatchSequence, ProduceBatchError> {
-        if self.0.is_empty() || planted::has(Bug::ProposeBehindRefused) {
+        if self.0.is_empty() || Bug::ProposeBehindRefused.is_planted() {
             return Ok(batch);
         }
         let Some(last) = self.0.get_mut(&batch.key) else {

@@ -2,8 +2,8 @@
 
 use boxed::boxed;
 use model::batch::TransactionMarker;
+use model::planted::Bug;
 use model::{ProducerId, SpacePriority};
-use segment_log::planted::{self, Bug};
 
 use super::LogGroup;
 use crate::error::ProposeError;
@@ -18,7 +18,7 @@ impl LogGroup {
         // every retry would time out too.
         let ended = self.producer(marker.producer.id).and_then(|it| it.ended);
         let is_repeated = marker.number.is_some() && marker.number <= ended;
-        if is_repeated && !planted::has(Bug::AppendRepeatedMarkers) {
+        if is_repeated && !Bug::AppendRepeatedMarkers.is_planted() {
             return Ok(());
         }
         let size = TransactionMarker::BYTES as u64;

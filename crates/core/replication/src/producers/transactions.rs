@@ -12,8 +12,8 @@
 
 use bytes::{Buf, BufMut, BytesMut};
 use model::batch::{BatchHeader, ProducerStamp, TransactionMarker};
+use model::planted::Bug;
 use model::{Offset, ProducerId, ProducerIdAndEpoch, TransactionNumber};
-use segment_log::planted::{self, Bug};
 
 use super::{
     BEHIND_MAX, PRODUCERS_MAX, Producers, RecentBatch, TrackedProducer, Verdict, expect_sequence,
@@ -147,7 +147,7 @@ impl Producers {
         let producer = stamp.id;
         let known = self.tracked.get(&stamp.id.get());
         if known.is_some_and(|it| it.reuses_sequence(header, stamp, terms))
-            && !planted::has(Bug::RetryAcrossMarker)
+            && !Bug::RetryAcrossMarker.is_planted()
         {
             let found = stamp.base_sequence;
             return Verdict::Refuse(ProduceRefusal::SequenceReused { producer, found });
@@ -162,7 +162,7 @@ impl Producers {
         let number = terms.number;
         let open_in = known.and_then(|it| it.open_from().map(|_| it.epoch));
         let is_current =
-            number > known.and_then(TrackedProducer::ended) || planted::has(Bug::OpenAfterMarker);
+            number > known.and_then(TrackedProducer::ended) || Bug::OpenAfterMarker.is_planted();
         Verdict::Refuse(match open_in {
             Some(epoch) if epoch != stamp.epoch || !header.is_transactional() => {
                 ProduceRefusal::TransactionOpen { producer }
@@ -185,7 +185,7 @@ impl Producers {
                 known.is_some_and(|it| it.open_from.is_some() && it.producer == marker.producer)
             }
         };
-        match is_new || planted::has(Bug::AppendRepeatedMarkers) {
+        match is_new || Bug::AppendRepeatedMarkers.is_planted() {
             true => Verdict::Append,
             false => Verdict::Duplicate {
                 base_offset: known.map_or(Offset::ZERO, |it| it.last_offset),
@@ -210,8 +210,8 @@ impl Producers {
     /// The first offset of the oldest open transaction, or else the high watermark.
     pub(crate) fn last_stable(&self, high_watermark: Offset) -> Offset {
         let open = match self.open.first() {
-            Some(first) if planted::has(Bug::StableOffByOne) => Some(Offset::new(first.get() + 1)),
-            _ if planted::has(Bug::StableAtNewest) => self.open.last().copied(),
+            Some(first) if Bug::StableOffByOne.is_planted() => Some(Offset::new(first.get() + 1)),
+            _ if Bug::StableAtNewest.is_planted() => self.open.last().copied(),
             first => first.copied(),
         };
         open.unwrap_or(high_watermark)

@@ -5,8 +5,8 @@ use std::io;
 use model::LogIndex;
 use model::batch::Batch;
 use model::batch::control::{self, ControlKind};
+use model::planted::Bug;
 use openraft::entry::RaftPayload;
-use segment_log::planted::{self, Bug};
 use segment_log::{AppendError, AppendedEnd, Log, OnDurable, SpaceReservation, SyncFailed};
 
 use super::decide::{EntryPosition, PreparedEntry, decide};
@@ -86,7 +86,7 @@ impl DecidedEntries {
             on_durable(Ok(()));
             return Ok(());
         };
-        if planted::has(Bug::AcknowledgeBeforeSync) {
+        if Bug::AcknowledgeBeforeSync.is_planted() {
             on_durable(Ok(()));
             let appended = shared.log.append(first, batches, Box::new(|_| {}));
             return appended.map(drop).map_err(io::Error::other);

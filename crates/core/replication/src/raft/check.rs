@@ -2,8 +2,8 @@
 
 use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, BatchError};
+use model::planted::Bug;
 use model::{LogId, LogIndex, Offset, Term};
-use segment_log::planted::{self, Bug};
 use thiserror::Error;
 
 use super::apply::REPAIR_FENCE;
@@ -98,7 +98,7 @@ pub(crate) fn entries(append: &Append, from: u64) -> Result<Vec<RaftLogEntry>, A
     let mut entries = Vec::with_capacity(batches.len());
     for (index, batch) in (first_index(append)..).zip(batches) {
         let header = batch.header();
-        let sound = match planted::has(Bug::SkipFollowerChecks) {
+        let sound = match Bug::SkipFollowerChecks.is_planted() {
             true => Ok(()),
             false => batch.check_crc(),
         };

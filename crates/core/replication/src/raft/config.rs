@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::planted::Bug;
 use openraft::{Config, SnapshotPolicy};
-use segment_log::planted::{self, Bug};
 
 use crate::settings::ReplicationSettings;
 
@@ -66,7 +66,7 @@ fn config(settings: &ReplicationSettings) -> Config {
         // Pre-vote is off unless it is set.
         enable_pre_vote: Some(true),
         // A leader that lost an unsynced tail would resume its term and use log ids twice.
-        enable_leader_restore: Some(planted::has(Bug::RestoreLeader)),
+        enable_leader_restore: Some(Bug::RestoreLeader.is_planted()),
         ..Config::default()
     }
 }

@@ -6,8 +6,8 @@ use std::io;
 
 use model::batch::Batch;
 use model::batch::control::{self, ControlKind};
+use model::planted::Bug;
 use model::{Offset, Term, Timestamp};
-use segment_log::planted::{self, Bug};
 use segment_log::{HeaderAt, SpaceReservation};
 
 use super::entry::{control_batch, marker_in};
@@ -111,7 +111,7 @@ fn judge(
     conditions: AppendConditions,
     position: EntryPosition,
 ) -> Verdict {
-    if planted::has(Bug::AppendDuplicates) {
+    if Bug::AppendDuplicates.is_planted() {
         return Verdict::Append;
     }
     let verdict = tail.judge_in(batch.header(), conditions.transaction);

@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
+use model::planted::Bug;
 use model::{LogId, LogIndex, Offset};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use segment_log::ReadLogError;
-use segment_log::planted::{self, Bug};
 
 use super::append::DecidedEntries;
 use super::log_reader::LogReader;
@@ -46,7 +46,7 @@ impl RaftLogStorage<Types> for LogStore {
         to_term(vote.leader_id.term)?;
         persist(&self.shared, move |shared| {
             // openraft assumes that a saved vote makes all earlier appends durable.
-            if !planted::has(Bug::SaveVoteWithoutAppends) {
+            if !Bug::SaveVoteWithoutAppends.is_planted() {
                 shared.log.sync()?;
             }
             let committed = *shared.committed.lock();
@@ -74,7 +74,7 @@ impl RaftLogStorage<Types> for LogStore {
             return Ok(None);
         };
         let beyond = committed.filter(|id| id.index > last_durable.get());
-        let Some(committed) = beyond.filter(|_| !planted::has(Bug::TrustCommitted)) else {
+        let Some(committed) = beyond.filter(|_| !Bug::TrustCommitted.is_planted()) else {
             return Ok(committed);
         };
         let term = self.shared.log.term_at(last_durable);

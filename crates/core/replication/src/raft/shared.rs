@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use model::planted::Bug;
 use model::{Clock, LogIndex, Offset, SpaceDebt};
 use parking_lot::{Mutex, MutexGuard, RwLock};
-use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, Log};
 use tokio::sync::{Notify, watch};
 
@@ -170,7 +170,7 @@ impl GroupShared {
         let ends = applied.readable();
         let term = applied.position.last.map_or(0, |last| *last.leader_id);
         let mut committed = votes.votes.committed(&votes.key)?;
-        if !planted::has(Bug::TrustCommitted) {
+        if !Bug::TrustCommitted.is_planted() {
             // The hint is stored apart from the log, whose tail may be lost. A committed entry that is missing would
             // look purged.
             committed = committed.min(log.ends().last.map(to_raft));
@@ -223,7 +223,7 @@ impl GroupShared {
         let from = applied.position.next();
         let end_offset = applied.position.high_watermark;
         drop(applied);
-        if planted::has(Bug::ForgetProducersOfTheTail) {
+        if Bug::ForgetProducersOfTheTail.is_planted() {
             *self.tail.lock() = tail;
             return Ok(());
         }

@@ -7,8 +7,8 @@
 use std::io;
 
 use bytes::Bytes;
+use model::planted::Bug;
 use model::{LogIndex, Offset};
-use segment_log::planted::{self, Bug};
 use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError};
 
 use super::append::cleans_all;
@@ -129,7 +129,7 @@ impl GroupShared {
         if newest.is_some() && newest >= snapshot.position.last {
             return Ok(());
         }
-        if !planted::has(Bug::PurgeBeforeSnapshot) {
+        if !Bug::PurgeBeforeSnapshot.is_planted() {
             self.log.write_snapshot(&snapshot.bytes)?;
         }
         let current = CurrentSnapshot::of(snapshot, &self.applied.read().machine);

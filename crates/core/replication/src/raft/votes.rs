@@ -13,9 +13,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut};
+use model::planted::Bug;
 use parking_lot::Mutex;
 use segment_log::disk::Disk;
-use segment_log::planted::{self, Bug};
 use segment_log::{JournalError, KeyedJournal};
 use tokio::sync::watch;
 
@@ -70,7 +70,7 @@ impl Votes {
         committed: Option<RaftLogId>,
     ) -> Result<(), JournalError> {
         let before = self.put(key, encode(Row { vote, committed }))?;
-        if planted::has(Bug::SkipVoteSync) {
+        if Bug::SkipVoteSync.is_planted() {
             return Ok(());
         }
         self.sync().inspect_err(|_| {

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use model::Durability;
+use model::planted::Bug;
 
 use super::append::BACKGROUND_SYNC_BYTES;
 use super::state::FlushWaiter;
 use super::write::LogWriter;
 use super::{Log, LogInner};
 use crate::error::SyncFailed;
-use crate::planted::{self, Bug};
 use crate::recorded_ends::EndPosition;
 
 /// The end that a flush made durable.
@@ -152,7 +152,7 @@ impl LogInner {
         {
             let began = Instant::now();
             let synced = file.sync();
-            if !planted::has(Bug::IgnoreFailedSync) {
+            if !Bug::IgnoreFailedSync.is_planted() {
                 synced.map_err(|error| self.failure(&path, error))?;
             }
             self.shared.meters.sync_seconds.record(began.elapsed());

@@ -11,6 +11,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use model::planted::Bug;
 use model::{Durability, LogIndex, Timestamp};
 use parking_lot::Mutex;
 
@@ -23,7 +24,6 @@ use crate::directory::DirectoryContext;
 use crate::disk::durable::remove_if_there;
 use crate::disk::{DirectoryEntry, DiskFile};
 use crate::error::{OpenLogError, is_transient};
-use crate::planted::{self, Bug};
 use crate::recorded_ends::EndPosition;
 use crate::segment::file::{read_index, write_index};
 use crate::segment::scan::{ScanCursor, ScanDepth, walk};
@@ -150,7 +150,7 @@ impl<'a> Recovery<'a> {
             settings,
             start: None,
             terms: TermTable::default(),
-            recorded: match planted::has(Bug::TruncateOnDamage) {
+            recorded: match Bug::TruncateOnDamage.is_planted() {
                 true => None,
                 false => shared.recorded_ends.of(path),
             },

@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::batch::Batch;
+use model::planted::Bug;
 use model::{Offset, Term, Timestamp};
 
 use super::writer::SyncSteps;
 use super::{SettleError, SettledEnd, SettledFiles, SettledWriter};
 use crate::ReadFromError;
-use crate::planted::{self, Bug};
 
 const PART_BYTES: usize = 1 << 20;
 
@@ -98,7 +98,7 @@ impl SettledFiles {
         let first = manifest
             .above(resumed)
             .first()
-            .filter(|_| !planted::has(Bug::CopyOnlyNewOffsets));
+            .filter(|_| !Bug::CopyOnlyNewOffsets.is_planted());
         let from = first.map_or(manifest.end(), |it| it.first_offset);
         Some(SettledCopy::new(writer, from, end, end.offset))
     }

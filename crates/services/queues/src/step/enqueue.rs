@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use model::Offset;
+use model::planted::Bug;
 
 use super::{OperationResult, QueueStep, UnfinishedWork};
 use crate::message::{DelayedState, QueuedMessage};
-use crate::planted::{self, QueueBug};
 use crate::queue::EngineQueue;
 use crate::ready::ReadyRun;
 use crate::runs::{ALL_IDS, StateRun, saturate};
@@ -63,7 +63,7 @@ impl QueueStep<'_> {
         run: &EnqueueRun,
         batch: &Range<u64>,
     ) -> OperationResult {
-        if mark == self.queue.intake_mark || planted::has(QueueBug::IgnoreIntakeMark) {
+        if mark == self.queue.intake_mark || Bug::IgnoreIntakeMark.is_planted() {
             let reply = (run.count > 0).then(|| self.enqueue(run, batch));
             let taken = match reply.transpose()? {
                 // Otherwise the others have become dead letters.

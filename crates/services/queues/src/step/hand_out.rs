@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use model::planted::Bug;
+
 use super::{OperationResult, QueueStep, UnfinishedWork, add_to};
 use crate::consumers::AttachedConsumer;
 use crate::message::{HeldState, LeaseHolder, QueuedMessage};
-use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
 use crate::runs::{StateRun, saturate};
 use crate::{
@@ -28,7 +29,7 @@ impl QueueStep<'_> {
             if self.is_exhausted() {
                 return self.leave_unfinished(UnfinishedWork::Dispatch);
             }
-            self.plant_second_holder();
+            self.release_early_if_planted();
             for (consumer, waiting) in line.iter().zip((1..=line.len() as u64).rev()) {
                 let credit = self.queue.consumers.credit_of(consumer);
                 let share = credit.min(saturate(left.div_ceil(waiting)));
@@ -46,7 +47,7 @@ impl QueueStep<'_> {
         count: u32,
         taker: MessageTaker,
     ) -> OperationResult {
-        self.plant_second_holder();
+        self.release_early_if_planted();
         let count = count.min(saturate(self.queue.available(self.high_watermark)));
         let runs = match taker {
             MessageTaker::Consumer(number) => {
@@ -146,8 +147,8 @@ impl QueueStep<'_> {
         (run.count > 0).then_some(run)
     }
 
-    fn plant_second_holder(&mut self) {
-        if planted::has(QueueBug::HandToSecondHolder)
+    fn release_early_if_planted(&mut self) {
+        if Bug::HandToSecondHolder.is_planted()
             && let Some(run) = self.queue.held.first()
             && run.state.message.serial == 1
         {

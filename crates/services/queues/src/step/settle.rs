@@ -3,9 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use model::planted::Bug;
+
 use super::{QueueStep, add_to};
 use crate::message::{DelayedState, HeldState, LeaseTrigger};
-use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
 use crate::runs::StateRun;
 use crate::{DeathReason, LeaseFault, LeaseRun, MessageRun, QueueSettings, Settlement};
@@ -67,16 +68,14 @@ impl QueueStep<'_> {
                 held.state.until = held.state.until.map(|_| self.now.plus(duration));
                 return self.queue.held.insert(held);
             }
-            Settlement::Accept
-                if planted::has(QueueBug::ReturnAccepted) && run.state.serial == 1 =>
-            {
+            Settlement::Accept if Bug::ReturnAccepted.is_planted() && run.state.serial == 1 => {
                 self.give_back(run, Duration::ZERO);
             }
             Settlement::Accept => {
                 add_to(&mut self.queue.totals.accepted, run.count);
                 self.forget(run.ids());
             }
-            Settlement::Fail(_) | Settlement::Requeue if planted::has(QueueBug::LoseReleased) => {
+            Settlement::Fail(_) | Settlement::Requeue if Bug::LoseReleased.is_planted() => {
                 self.forget(run.ids());
             }
             Settlement::Fail(wait) => self.fail(run, wait),
@@ -105,7 +104,7 @@ impl QueueStep<'_> {
         run.state.failures = failures;
         let settings = &self.queue.settings;
         if settings.failures_max.is_some_and(|most| failures >= most)
-            && !planted::has(QueueBug::IgnoreDeliveryLimit)
+            && !Bug::IgnoreDeliveryLimit.is_planted()
         {
             self.kill(run, DeathReason::DeliveryLimit);
         } else {

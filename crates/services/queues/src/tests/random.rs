@@ -1,20 +1,18 @@
 //! Random clients against the engine and against `naive.rs`.
 
+use model::planted::{Bug, plant_by_name};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 
 use super::naive::{NaiveLease, NaiveQueue, NaiveState};
 use super::*;
-use crate::planted::{self, QueueBug};
 
 /// Queues 0 to 2 are lists. A consumer has the number of its queue.
 const WINDOW: usize = 3;
 
 #[test]
 fn the_engine_agrees_with_a_naive_model() {
-    if let Ok(index) = std::env::var("STRAND_TEST_QUEUE_BUG") {
-        planted::plant(QueueBug::ALL[index.parse::<usize>().unwrap()]);
-    }
+    plant_by_name(&std::env::var("PLANTED_BUG").unwrap_or_default());
     let mut random = seeded();
     for _ in 0..8 {
         let mut world = RandomWorld::new(StdRng::seed_from_u64(random.random()));
@@ -27,12 +25,9 @@ fn the_engine_agrees_with_a_naive_model() {
 
 #[test]
 fn the_model_finds_every_planted_bug() {
-    for (index, bug) in QueueBug::ALL.iter().enumerate() {
-        let index = index.to_string();
-        let variables = [
-            ("STRAND_TEST_QUEUE_BUG", index.as_str()),
-            ("STRAND_TEST_SEED", "1"),
-        ];
+    for bug in Bug::OF_QUEUES {
+        let name = format!("{bug:?}");
+        let variables = [("PLANTED_BUG", name.as_str()), ("STRAND_TEST_SEED", "1")];
         let output = run_alone(
             "tests::random::the_engine_agrees_with_a_naive_model",
             &variables,

@@ -1,7 +1,11 @@
-//! Deliberate bugs that prove the tests can detect them. Only tests enable the `testing` feature.
+//! The test hook for deliberate bugs, which prove that the tests can detect such bugs.
+//!
+//! A test process calls `plant_by_name`, and the code that would have a bug asks [`Bug::is_planted`]. Only tests enable
+//! the feature `testing`. Without it `is_planted` is the constant `false`, so a release build has none of the bugs' code.
 
 /// A bug that a test can plant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "testing", derive(serde::Deserialize))]
 pub enum Bug {
     /// An append is acknowledged before it is synced.
     AcknowledgeBeforeSync,
@@ -61,66 +65,60 @@ pub enum Bug {
     AbortInSecondPartition,
     /// Partitions get no abort markers.
     SkipAbortMarkers,
+
+    // The bugs of queues keep the engine's invariants, so only a history of the clients' calls reveals them.
+    /// A message is handed out again while its first lease runs.
+    HandToSecondHolder,
+    /// A message that is accepted under its first lease returns.
+    ReturnAccepted,
+    /// A message that fails or is requeued is dropped.
+    LoseReleased,
+    /// An earlier lease settles a message that is held under a later one.
+    SettleStaleLease,
+    /// A resent round is applied again.
+    ApplyRoundTwice,
+    /// No number of failed deliveries kills a message.
+    IgnoreDeliveryLimit,
+    /// A list takes the records of its intake whatever its mark.
+    IgnoreIntakeMark,
 }
 
 impl Bug {
-    /// Every bug.
-    pub const ALL: [Self; 29] = [
-        Self::AcknowledgeBeforeSync,
-        Self::SkipVoteSync,
-        Self::SaveVoteWithoutAppends,
-        Self::TruncateOnDamage,
-        Self::ForgetProducersOfTheTail,
-        Self::AppendDuplicates,
-        Self::ServeBeforeOwnTerm,
-        Self::TrustCommitted,
-        Self::RestoreLeader,
-        Self::PurgeBeforeSnapshot,
-        Self::SkipFollowerChecks,
-        Self::IgnoreFailedSync,
-        Self::ReadUncommitted,
-        Self::StaleLatest,
-        Self::KeepNotedEnd,
-        Self::ProposeBehindRefused,
-        Self::AppendRepeatedMarkers,
-        Self::TrustOldConnections,
-        Self::StableOffByOne,
-        Self::StableAtNewest,
-        Self::RefuseWhenInDoubt,
-        Self::CommitAbortedOffsets,
-        Self::OpenAfterMarker,
-        Self::RetryAcrossMarker,
-        Self::SupersedeByAborted,
-        Self::DropTombstonesEarly,
-        Self::CopyOnlyNewOffsets,
-        Self::AbortInSecondPartition,
-        Self::SkipAbortMarkers,
+    /// The bugs of queues that show without a transform.
+    pub const OF_QUEUES: [Self; 6] = [
+        Self::HandToSecondHolder,
+        Self::ReturnAccepted,
+        Self::LoseReleased,
+        Self::SettleStaleLease,
+        Self::ApplyRoundTwice,
+        Self::IgnoreDeliveryLimit,
     ];
 
-    /// Finds a bug by the name of its variant.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|bug| format!("{bug:?}") == name)
+    /// Whether this process has the bug.
+    #[cfg(feature = "testing")]
+    pub fn is_planted(self) -> bool {
+        PLANTED.get() == Some(&self)
+    }
+
+    /// Always false without the feature `testing`.
+    #[cfg(not(feature = "testing"))]
+    #[inline(always)]
+    pub const fn is_planted(self) -> bool {
+        false
     }
 }
 
 #[cfg(feature = "testing")]
 static PLANTED: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 
-/// Plants a bug for the life of the process. Only the first call has an effect.
+/// Plants the [`Bug`] of this name in every thread, for the life of the process, so a test calls this in a child process.
+/// A process has at most one bug, the first. A name that is no variant's plants nothing.
 #[cfg(feature = "testing")]
-pub fn plant(bug: Bug) {
-    PLANTED.get_or_init(|| bug);
-}
+pub fn plant_by_name(name: &str) {
+    use serde::Deserialize;
+    use serde::de::value::{Error, StrDeserializer};
 
-/// Whether this bug is planted.
-#[cfg(feature = "testing")]
-pub fn has(bug: Bug) -> bool {
-    PLANTED.get() == Some(&bug)
-}
-
-/// Always false without the feature.
-#[cfg(not(feature = "testing"))]
-#[inline(always)]
-pub const fn has(_bug: Bug) -> bool {
-    false
+    if let Ok(bug) = Bug::deserialize(StrDeserializer::<Error>::new(name)) {
+        PLANTED.get_or_init(|| bug);
+    }
 }
