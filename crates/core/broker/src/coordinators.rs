@@ -145,7 +145,7 @@ async fn run(broker: Arc<Broker>, number: usize) {
         }
         Err(reason) => {
             tracing::error!(group = coordinator.id.name, %reason, "consumer groups are not coordinated here");
-            coordinator.slot.set_problem(&reason);
+            coordinator.slot.set_problem(&reason.to_string());
         }
     }
 }

@@ -197,7 +197,7 @@ impl QueueService {
                     return self.topology.slot.set(group);
                 }
                 Err(reason) => {
-                    if self.topology.slot.set_problem(&reason) {
+                    if self.topology.slot.set_problem(&reason.to_string()) {
                         tracing::error!(group = TOPOLOGY.name, %reason, "the topology of queues is not opened, retrying every 5 s");
                     }
                 }

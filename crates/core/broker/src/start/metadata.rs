@@ -28,7 +28,9 @@ pub(super) async fn open(
 ) -> Result<StateGroup<ClusterMachine>, StartError> {
     check_not_lost(replication).await?;
     let opened = state_group::open(replication, gossip, formation, METADATA, None).await;
-    opened.map_err(|reason| StartError::Metadata { reason })
+    opened.map_err(|error| StartError::Metadata {
+        reason: error.to_string(),
+    })
 }
 
 /// Refuses to start if the directory has partitions but no metadata. The partitions would be deleted as leftovers, and

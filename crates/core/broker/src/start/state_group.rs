@@ -31,12 +31,12 @@ impl Broker {
     /// group that was founded with the cluster.
     ///
     /// # Errors
-    /// Why the group cannot be opened. For damage on a standalone broker, the text names the file and byte.
+    /// Why the group cannot be opened. For damage on a standalone broker, the error names the file and byte.
     pub async fn open_state_group<M: StateMachine>(
         &self,
         id: StateGroupId,
         founders: Option<Vec<ReplicaId>>,
-    ) -> Result<StateGroup<M>, String> {
+    ) -> Result<StateGroup<M>, OpenGroupError> {
         let formation = self.settings.formation;
         open(&self.replication, &self.gossip, formation, id, founders).await
     }
@@ -49,7 +49,7 @@ pub(super) async fn open<M: StateMachine>(
     formation: Formation,
     id: StateGroupId,
     founders: Option<Vec<ReplicaId>>,
-) -> Result<StateGroup<M>, String> {
+) -> Result<StateGroup<M>, OpenGroupError> {
     let start = group_start(replication.settings().replica, formation, founders);
     let gossip = gossip.clone();
     let others: OtherReplicas = Arc::new(move || gossip.replicas());
@@ -68,7 +68,7 @@ pub(super) async fn open<M: StateMachine>(
                     .repair_state_group(id.number, id.name, others.clone(), suspects)
                     .await;
             }
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error),
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

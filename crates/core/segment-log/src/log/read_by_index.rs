@@ -191,7 +191,8 @@ impl LogInner {
         let mut bytes = vec![0; header.header.total_bytes()];
         let read = opened.file.read_at(FilePosition::new(position), &mut bytes);
         read.map_err(|error| at.io(error))?;
-        let batch = checked(bytes.into()).map_err(|reason| at.damage(position, reason))?;
+        let batch =
+            checked(bytes.into()).map_err(|error| at.damage(position, error.to_string()))?;
         Ok(batch.records().clone())
     }
 

@@ -274,7 +274,7 @@ impl MappedView<'_> {
         if (self.at.segment.verified.lock()).still_covers(&range, &*self.opened.file) {
             return Ok(());
         }
-        checked(bytes).map_err(|reason| self.at.damage(cursor.position, reason))?;
+        checked(bytes).map_err(|error| self.at.damage(cursor.position, error.to_string()))?;
         self.at.segment.verified.lock().add(range);
         Ok(())
     }

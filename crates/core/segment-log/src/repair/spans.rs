@@ -250,7 +250,8 @@ impl SpanSearch<'_> {
             }
         };
         let total = header.total_bytes() as u64;
-        Ok(checked(buffer.get(self.file, position, total, length)?))
+        let bytes = buffer.get(self.file, position, total, length)?;
+        Ok(checked(bytes).map_err(|error| error.to_string()))
     }
 
     /// The header at `position`, if it parses and its batch fits into the file.

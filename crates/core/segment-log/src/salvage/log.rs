@@ -398,7 +398,8 @@ fn read_again(source: &mut SegmentSource, position: u64) -> io::Result<Batch> {
     };
     let header = BatchHeader::parse(&source.get(position, HEADER_BYTES as u64)?);
     let header = header.map_err(|error| changed(error.to_string()))?;
-    checked(source.get(position, header.total_bytes() as u64)?).map_err(changed)
+    let bytes = source.get(position, header.total_bytes() as u64)?;
+    checked(bytes).map_err(|error| changed(error.to_string()))
 }
 
 fn read_state(

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use model::batch::{Batch, BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES};
+use model::batch::{Batch, BatchError, BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES};
 use model::{AbortedRange, FilePosition, LogIndex, Offset};
 use parking_lot::Mutex;
 
@@ -113,7 +113,7 @@ pub(crate) fn walk(
         if reads_body || header.is_marker() {
             match checked(buffer.get(file, at.position, total, limit)?) {
                 Ok(whole) => batch = Some(whole),
-                Err(bad) => return done(at, Some(bad)),
+                Err(error) => return done(at, Some(error.to_string())),
             }
             if let ScanDepth::Checked(ranges) = depth {
                 ranges.lock().add(range);
@@ -160,9 +160,9 @@ pub(crate) fn mismatch(
 }
 
 /// Parses a batch and verifies its checksum.
-pub(crate) fn checked(bytes: Bytes) -> Result<Batch, String> {
-    let batch = Batch::parse(bytes).map_err(|error| error.to_string())?;
-    batch.check_crc().map_err(|error| error.to_string())?;
+pub(crate) fn checked(bytes: Bytes) -> Result<Batch, BatchError> {
+    let batch = Batch::parse(bytes)?;
+    batch.check_crc()?;
     Ok(batch)
 }
 
