@@ -10,6 +10,7 @@ mod partitions_page;
 mod peers;
 mod process;
 mod queues;
+mod recorder;
 mod text;
 mod transactions;
 mod transforms;
@@ -19,19 +20,17 @@ use std::sync::{Arc, OnceLock};
 
 use ::peers::PeerStats;
 use grpc_admin::GroupLag;
-use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use queue_service::QueueService;
 use readable::visible_metrics;
 
-use histograms::{HistogramRecorder, Histograms};
 pub(crate) use partitions_page::PartitionsPage;
+use recorder::MetricRecorder;
 use text::MetricWriter;
 
 /// The metrics of this process. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Metrics {
-    counters: PrometheusHandle,
-    histograms: Histograms,
+    recorder: Arc<MetricRecorder>,
 }
 
 /// The state that is rendered along with the counters.
@@ -78,8 +77,7 @@ impl Metrics {
         MetricWriter::begin(&mut text, "strandline_ready", "gauge", help).add("", ready);
         groups::render(&mut text, &shown.lags);
         peers::render(&mut text, &shown.peers);
-        text += &self.counters.render();
-        self.histograms.render(&mut text);
+        self.recorder.render(&mut text);
         disk::render(&mut text, shown.data);
         process::render(&mut text);
         visible_metrics(&text).into_owned()
@@ -96,16 +94,8 @@ pub(crate) fn render_partitions(service: &Arc<QueueService>, lags: &[GroupLag]) 
 }
 
 fn install() -> Result<Metrics, String> {
-    let recorder = PrometheusBuilder::new().build_recorder();
-    let metrics = Metrics {
-        counters: recorder.handle(),
-        histograms: Histograms::default(),
-    };
-    let recording = HistogramRecorder {
-        histograms: metrics.histograms.clone(),
-        others: recorder,
-    };
-    metrics::set_global_recorder(recording).map_err(|error| error.to_string())?;
+    let recorder = Arc::new(MetricRecorder::default());
+    metrics::set_global_recorder(recorder.clone()).map_err(|error| error.to_string())?;
     help::describe_all();
     // Export rarely incremented counters as 0 from the start.
     metrics::counter!("strandline_connections_refused_total").increment(0);
@@ -123,5 +113,5 @@ fn install() -> Result<Metrics, String> {
     metrics::gauge!("strandline_transactions_hanging").set(0.0);
     metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
     metrics::gauge!("strandline_jwt_keys_stale").set(0.0);
-    Ok(metrics)
+    Ok(Metrics { recorder })
 }

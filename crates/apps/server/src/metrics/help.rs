@@ -1,11 +1,5 @@
 //! The help texts of the metrics that crates record through `metrics` without describing them.
 
-/// Returns the text of a metric's `HELP` line.
-pub(super) fn of(metric: &str) -> Option<&'static str> {
-    let found = TEXTS.iter().find(|(name, _)| *name == metric);
-    found.map(|(_, text)| *text)
-}
-
 /// Gives the texts to the global recorder, which keeps them by name, whatever the metric's kind.
 pub(super) fn describe_all() {
     for (name, text) in TEXTS {

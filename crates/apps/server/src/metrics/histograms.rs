@@ -1,15 +1,11 @@
-//! Histograms that update their buckets when recording: atomic additions, no allocation, no later aggregation. Counters
-//! and gauges go to the Prometheus exporter.
+//! Histograms that update their buckets when recording: atomic additions, no allocation, no later aggregation.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use metrics::{
-    Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit,
-};
-use parking_lot::Mutex;
+use metrics::HistogramFn;
+
+use super::text::write_series;
 
 /// Upper bounds of all histograms, in seconds: from a write to the page cache to a stalled disk.
 const BOUNDS: [f64; 17] = [
@@ -20,13 +16,6 @@ const BOUNDS: [f64; 17] = [
 /// Nanoseconds per second.
 const NANOSECONDS: f64 = 1e9;
 
-/// One histogram's series, by rendered labels.
-type HistogramSeries = BTreeMap<String, Arc<Buckets>>;
-
-/// All histograms, by name.
-#[derive(Clone, Default)]
-pub(super) struct Histograms(Arc<Mutex<BTreeMap<String, HistogramSeries>>>);
-
 /// Threads record in different shards: a shared cache line would move between cores with every batch.
 const SHARDS: usize = 8;
 
@@ -36,8 +25,9 @@ thread_local! {
     static SHARD: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS;
 }
 
+/// One series of a histogram.
 #[derive(Default)]
-struct Buckets([BucketShard; SHARDS]);
+pub(super) struct Buckets([BucketShard; SHARDS]);
 
 /// Non-cumulative count per bucket, and the sum.
 #[derive(Default)]
@@ -59,36 +49,14 @@ impl HistogramFn for Buckets {
     }
 }
 
-impl Histograms {
-    fn of(&self, key: &Key) -> Arc<Buckets> {
-        let mut all = self.0.lock();
-        let by_labels = all.entry(key.name().to_owned()).or_default();
-        by_labels.entry(labels(key)).or_default().clone()
-    }
-
-    /// Renders all histograms in Prometheus text format.
-    pub(super) fn render(&self, text: &mut String) {
-        for (name, by_labels) in &*self.0.lock() {
-            // Writing to a string does not fail.
-            if let Some(help) = super::help::of(name) {
-                let _ = writeln!(text, "# HELP {name} {help}");
-            }
-            let _ = writeln!(text, "# TYPE {name} histogram");
-            for (labels, buckets) in by_labels {
-                buckets.render(text, name, labels);
-            }
-            text.push('\n');
-        }
-    }
-}
-
 impl Buckets {
     fn sum(&self, of: impl Fn(&BucketShard) -> &AtomicU64) -> u64 {
         let values = self.0.iter().map(|shard| of(shard).load(Ordering::Relaxed));
         values.fold(0, u64::wrapping_add)
     }
 
-    fn render(&self, text: &mut String, name: &str, labels: &str) {
+    /// Writes the cumulative buckets, the sum and the count.
+    pub(super) fn render(&self, text: &mut String, name: &str, labels: &str) {
         let mut total = 0;
         let bounds = BOUNDS.iter().map(f64::to_string);
         let bounds = bounds.chain(["+Inf".to_owned()]);
@@ -101,49 +69,8 @@ impl Buckets {
             );
         }
         let seconds = self.sum(|shard| &shard.nanoseconds) as f64 / NANOSECONDS;
-        let labels = match labels {
-            "" => String::new(),
-            labels => format!("{{{labels}}}"),
-        };
-        let _ = writeln!(text, "{name}_sum{labels} {seconds}");
-        let _ = writeln!(text, "{name}_count{labels} {total}");
-    }
-}
-
-/// Renders a key's labels.
-fn labels(key: &Key) -> String {
-    let labels = key.labels();
-    let labels = labels.map(|label| super::text::label(label.key(), label.value()));
-    labels.collect::<Vec<_>>().join(",")
-}
-
-/// Sends histograms here and everything else to `others`.
-pub(super) struct HistogramRecorder<R> {
-    pub(super) histograms: Histograms,
-    pub(super) others: R,
-}
-
-impl<R: Recorder> Recorder for HistogramRecorder<R> {
-    fn describe_counter(&self, key: KeyName, unit: Option<Unit>, description: SharedString) {
-        self.others.describe_counter(key, unit, description);
-    }
-
-    fn describe_gauge(&self, key: KeyName, unit: Option<Unit>, description: SharedString) {
-        self.others.describe_gauge(key, unit, description);
-    }
-
-    fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-
-    fn register_counter(&self, key: &Key, metadata: &Metadata<'_>) -> Counter {
-        self.others.register_counter(key, metadata)
-    }
-
-    fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
-        self.others.register_gauge(key, metadata)
-    }
-
-    fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        Histogram::from_arc(self.histograms.of(key))
+        write_series(text, &format!("{name}_sum"), labels, seconds);
+        write_series(text, &format!("{name}_count"), labels, total);
     }
 }
 
@@ -153,17 +80,13 @@ mod tests {
 
     #[test]
     fn values_are_counted_below_their_bounds() {
-        let histograms = Histograms::default();
-        let key = Key::from_parts("took_seconds", &[("rpc", "Fetch")]);
-        let buckets = histograms.of(&key);
-        for seconds in [0.000_01, 0.001, 0.001_1, 99.0] {
+        let buckets = Buckets::default();
+        for seconds in [0.000_01, 0.001, 0.001_1, 0.5, 99.0] {
             buckets.record(seconds);
         }
-        histograms.of(&key).record(0.5);
         let mut text = String::new();
-        histograms.render(&mut text);
+        buckets.render(&mut text, "took_seconds", "rpc=\"Fetch\"");
         for line in [
-            "# TYPE took_seconds histogram",
             "took_seconds_bucket{rpc=\"Fetch\",le=\"0.00005\"} 1",
             "took_seconds_bucket{rpc=\"Fetch\",le=\"0.0005\"} 1",
             "took_seconds_bucket{rpc=\"Fetch\",le=\"0.001\"} 2",

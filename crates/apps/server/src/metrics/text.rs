@@ -15,6 +15,14 @@ pub(super) fn write_heading(text: &mut String, name: &str, kind: &str, help: &st
     let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
 }
 
+/// Writes the line of one series. `labels` is comma-separated output of [`label`].
+pub(super) fn write_series(text: &mut String, name: &str, labels: &str, value: impl Display) {
+    let _ = match labels {
+        "" => writeln!(text, "{name} {value}"),
+        labels => writeln!(text, "{name}{{{labels}}} {value}"),
+    };
+}
+
 /// Writes the series of one metric.
 pub(super) struct MetricWriter<'a> {
     text: &'a mut String,
@@ -35,11 +43,7 @@ impl<'a> MetricWriter<'a> {
 
     /// Adds a series. `labels` is comma-separated output of [`label`].
     pub(super) fn add(&mut self, labels: &str, value: impl Display) {
-        let name = self.name;
-        let _ = match labels {
-            "" => writeln!(self.text, "{name} {value}"),
-            labels => writeln!(self.text, "{name}{{{labels}}} {value}"),
-        };
+        write_series(self.text, self.name, labels, value);
     }
 }
 
