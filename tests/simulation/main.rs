@@ -108,7 +108,7 @@ fn one_seed_in_this_process() {
     };
     entropy::simulate();
     limit_memory();
-    planted::plant_by_name(&std::env::var("STRAND_SIM_BUG").unwrap_or_default());
+    model::planted::plant_by_name(&std::env::var("STRAND_SIM_BUG").unwrap_or_default());
     // A thread of its own, so that its hash maps are seeded from now on.
     let run = std::thread::spawn(move || run::run(seed, std::env::var("STRAND_SIM_SEED").is_ok()));
     let outcome = run.join().expect("the run is not to panic");

@@ -10,7 +10,6 @@
 use std::io::Write as _;
 
 use model::planted::Bug;
-pub(crate) use model::planted::plant_by_name;
 
 use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
