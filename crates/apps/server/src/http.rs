@@ -3,7 +3,6 @@
 //! It serves plaintext and TLS. Health needs no login; metrics that name a topic or group need Describe on the cluster
 //! or on the topic `/metrics`. The console has its own gate.
 
-mod accept;
 mod access;
 mod api;
 mod unsent;
@@ -25,19 +24,17 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use grpc_admin::GroupLag;
 use grpc_api::GrpcOrigin;
+use ports::{ConnectedClient, ConnectionLimits, Connections, LimitedListener};
 use tls::BrokerTls;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use web_console::{Console, ConsoleConnection};
 
-use self::accept::LimitedListener;
 use self::access::{HttpRefusal, check_describe, may_describe};
 use self::unsent::UnsentResponses;
-use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
 use crate::metrics::{self, Metrics};
 use crate::open_files::http_connections_max;
-use crate::tracked_stream::ConnectedClient;
 
 /// Bounds the pages of metrics that are rendered at once.
 static RENDERING: Semaphore = Semaphore::const_new(4);
@@ -88,7 +85,7 @@ pub(crate) async fn serve_router(
     let service = router.into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
         served = axum::serve(listener, service) => served,
-        () = connections.sweep(|_| false) => Ok(()),
+        () = connections.sweep() => Ok(()),
     }
 }
 

@@ -1,19 +1,17 @@
 //! The broker process: settings, data directory, listeners, telemetry, health, shutdown.
 //!
 //! This crate wires the others together and alone reads flags, the environment and the config file. Request semantics
-//! belong to `broker`, protocols to `grpc-api`, `kafka-listener` and `amqp-listener`.
+//! belong to `broker`, protocols to `grpc-api`, `kafka-listener` and `amqp-listener`, and connections to `ports`. A release
+//! build does not optimise this crate for speed, so no batch may pass through it.
 
 mod admin_socket;
 mod advertised;
 mod amqp;
 mod args;
 mod background;
-mod client_port;
 mod cluster;
-mod connections;
 mod console;
 mod data_directory;
-mod grpc;
 mod health;
 mod http;
 mod http_get;
@@ -33,7 +31,6 @@ mod security;
 mod settings;
 mod signals;
 mod storage;
-mod tracked_stream;
 mod version;
 mod wiring;
 

@@ -5,13 +5,10 @@ mod broker;
 mod disk;
 mod groups;
 mod help;
-mod histograms;
 mod partitions_page;
 mod peers;
 mod process;
 mod queues;
-mod recorder;
-mod text;
 mod transactions;
 mod transforms;
 
@@ -20,12 +17,12 @@ use std::sync::{Arc, OnceLock};
 
 use ::peers::PeerStats;
 use grpc_admin::GroupLag;
+use ports::MetricRecorder;
+use ports::metric_text::MetricWriter;
 use queue_service::QueueService;
 use readable::visible_metrics;
 
 pub(crate) use partitions_page::PartitionsPage;
-use recorder::MetricRecorder;
-use text::MetricWriter;
 
 /// The metrics of this process. Clones share them.
 #[derive(Clone)]
@@ -94,8 +91,7 @@ pub(crate) fn render_partitions(service: &Arc<QueueService>, lags: &[GroupLag]) 
 }
 
 fn install() -> Result<Metrics, String> {
-    let recorder = Arc::new(MetricRecorder::default());
-    metrics::set_global_recorder(recorder.clone()).map_err(|error| error.to_string())?;
+    let recorder = MetricRecorder::install().map_err(|error| error.to_string())?;
     help::describe_all();
     // Export rarely incremented counters as 0 from the start.
     metrics::counter!("strandline_connections_refused_total").increment(0);

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use broker::{BrokerIdentity, BrokerSettings, Formation, SecuritySettings};
 use model::BrokerId;
+use ports::PortSettings;
 use tls::BrokerTls;
 
 use crate::data_directory::DataDirectory;
@@ -91,6 +92,17 @@ pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::Gr
         data_directory: Some(settings.data.clone()),
         monitor_interval: settings.monitor_interval,
         ..grpc_api::GrpcApiSettings::new(env!("CARGO_PKG_VERSION"))
+    }
+}
+
+pub(crate) fn port_settings(settings: &Settings) -> PortSettings {
+    PortSettings {
+        connections_max: settings.connections_max,
+        require_tls: settings.security.require_tls,
+        calls_max: settings.calls_max,
+        streams_per_connection_max: settings.streams_per_connection_max,
+        message_bytes_max: settings.message_bytes_max,
+        request_bytes_max: settings.request_bytes_max,
     }
 }
 

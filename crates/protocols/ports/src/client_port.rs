@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use boxed::boxed;
 use futures_util::future::select_all;
 use parking_lot::Mutex;
 use replication::Cores;
@@ -16,7 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::connections::{ConnectionLimits, ConnectionSlot, Connections};
-use crate::settings::Settings;
+use crate::settings::PortSettings;
 
 /// The least time between two log lines about refused plaintext clients, which reconnect at once.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -41,7 +42,7 @@ pub(crate) trait PortProtocol: Send + Sync + 'static {
 }
 
 /// The running ports of one protocol.
-pub(crate) struct ClientPortServer {
+pub struct ClientPortServer {
     stop: watch::Sender<bool>,
     protocol: &'static str,
     /// The accept task, which owns the connection tasks.
@@ -55,7 +56,7 @@ impl ClientPortServer {
         cores: &Cores,
         listener: Arc<P>,
         tls: &BrokerTls,
-        settings: &Settings,
+        settings: &PortSettings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
         let watched = |(name, port)| Ok((name, tokio::net::TcpListener::from_std(port)?));
@@ -69,7 +70,7 @@ impl ClientPortServer {
             service: Arc::new(ClientPortService {
                 listener,
                 tls: tls.clone(),
-                require_tls: settings.security.require_tls,
+                require_tls: settings.require_tls,
                 refusal_logged: Mutex::new(None),
             }),
         };
@@ -83,7 +84,8 @@ impl ClientPortServer {
     }
 
     /// Waits until the accept task exits, which is a bug before `stop`. Returns the reason.
-    pub(crate) async fn failed(&mut self) -> String {
+    #[boxed]
+    pub async fn failed(&mut self) -> String {
         match self.serving.join_next().await {
             Some(Err(error)) => error.to_string(),
             Some(Ok(())) | None => format!("the {} port exited unexpectedly", self.protocol),
@@ -91,12 +93,13 @@ impl ClientPortServer {
     }
 
     /// Stops accepting and finishes the requests already received.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.stop.send_replace(true);
     }
 
     /// Waits until the last connection is closed.
-    pub(crate) async fn closed(&mut self) {
+    #[boxed]
+    pub async fn closed(&mut self) {
         if let Some(Err(error)) = self.serving.join_next().await {
             tracing::error!(%error, "{} server task failed during shutdown", self.protocol);
         }
@@ -115,7 +118,7 @@ impl<P: PortProtocol> Acceptor<P> {
         let mut tasks = JoinSet::new();
         let mut cores = self.cores.iter().cycle();
         let stop = stopped.clone();
-        let mut sweep = std::pin::pin!(self.connections.sweep(|_| false));
+        let mut sweep = self.connections.sweep();
         loop {
             let ports = self.ports.iter();
             let accepted =

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use boxed::boxed;
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 use tls::Socket;
@@ -25,18 +26,18 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Connection limit and timeouts of a port.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ConnectionLimits {
+pub struct ConnectionLimits {
     /// Maximum number of open connections.
-    pub(crate) open_max: usize,
+    pub open_max: usize,
     /// Timeout for the first request or the protocol preface, including a TLS handshake before it.
-    pub(crate) handshake_timeout: Duration,
+    pub handshake_timeout: Duration,
     /// Idle time after which a full port may evict a connection that has completed its handshake.
-    pub(crate) idle_after: Duration,
+    pub idle_after: Duration,
 }
 
 /// The open connections of one port. Clones share the state.
 #[derive(Clone)]
-pub(crate) struct Connections {
+pub struct Connections {
     open: Arc<Mutex<HashMap<ConnectionKey, Arc<ConnectionActivity>>>>,
     limits: ConnectionLimits,
 }
@@ -48,7 +49,7 @@ static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
 /// Activity counters of one connection.
 #[derive(Debug)]
-pub(crate) struct ConnectionActivity {
+pub struct ConnectionActivity {
     opened: Instant,
     /// Time of the last read or write, in milliseconds since `opened`.
     last_millis: AtomicU64,
@@ -58,11 +59,11 @@ pub(crate) struct ConnectionActivity {
     /// Open gRPC calls.
     pub(crate) calls: AtomicUsize,
     /// Console pages and streams in progress.
-    pub(crate) responses: Arc<AtomicUsize>,
+    pub responses: Arc<AtomicUsize>,
     /// Responses that wait for the client to read buffered data.
     pub(crate) blocked_responses: AtomicUsize,
     /// Bytes sent since the counter was last reset.
-    pub(crate) sent_bytes: AtomicUsize,
+    pub sent_bytes: AtomicUsize,
 }
 
 /// A connection's slot in its port, released on drop.
@@ -86,7 +87,8 @@ impl ConnectionLimits {
 }
 
 impl Connections {
-    pub(crate) fn new(limits: ConnectionLimits) -> Self {
+    /// Creates the empty set of connections of a port with these limits.
+    pub fn new(limits: ConnectionLimits) -> Self {
         Self {
             open: Arc::default(),
             limits,
@@ -120,8 +122,14 @@ impl Connections {
         }
     }
 
+    /// Periodically closes connections that miss the handshake timeout. Never returns.
+    #[boxed]
+    pub async fn sweep(&self) {
+        self.sweep_with(|_| false).await;
+    }
+
     /// Periodically closes connections that miss the handshake timeout or match `is_in_the_way`. Never returns.
-    pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&ConnectionActivity) -> bool) {
+    pub(crate) async fn sweep_with(&self, is_in_the_way: impl Fn(&ConnectionActivity) -> bool) {
         let mut ticks = interval(SWEEP_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -234,7 +242,7 @@ impl ConnectionActivity {
     }
 
     /// Evicts the connection.
-    pub(crate) fn close(&self, client: SocketAddr) {
+    pub fn close(&self, client: SocketAddr) {
         metrics::counter!("strandline_connections_evicted_total").increment(1);
         tracing::debug!(%client, "closing an idle or slow connection");
         self.is_closed.store(true, Relaxed);
@@ -377,7 +385,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_connection_that_does_not_greet_is_closed_after_ten_seconds() {
         let (connections, slots) = full().await;
-        let sweep = |seconds| timeout(Duration::from_secs(seconds), connections.sweep(|_| false));
+        let sweep = |seconds| timeout(Duration::from_secs(seconds), connections.sweep());
         assert!(sweep(9).await.is_err() && closed(&slots).is_empty());
         assert!(sweep(3).await.is_err());
         assert_eq!(closed(&slots), [7]);

@@ -18,6 +18,7 @@ use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
 
+use boxed::boxed;
 use broker::Broker;
 use replication::Cores;
 use tls::BrokerTls;
@@ -34,7 +35,7 @@ use self::accept::accept;
 use self::admission::AdmissionLayer;
 use self::windows::{WINDOW_SIZES, WindowBudget, WindowGrant};
 use crate::connections::{ConnectionLimits, Connections};
-use crate::settings::Settings;
+use crate::settings::PortSettings;
 use crate::tracked_stream::TrackedStream;
 
 /// Capacity of each queue of accepted connections.
@@ -48,7 +49,7 @@ struct CoreQueues {
 }
 
 /// A running gRPC port. Dropping it closes every connection.
-pub(crate) struct GrpcServer {
+pub struct GrpcServer {
     stop: watch::Sender<bool>,
     /// One server per core and window size, plus the accept loop.
     tasks: JoinSet<Result<(), tonic::transport::Error>>,
@@ -56,13 +57,13 @@ pub(crate) struct GrpcServer {
 
 impl GrpcServer {
     /// Accepts on the caller's runtime and serves on the cores.
-    pub(crate) fn start(
+    pub fn start(
         listener: TcpListener,
         cores: &Cores,
         routes: &Routes,
         broker: Arc<Broker>,
         tls: &BrokerTls,
-        settings: &Settings,
+        settings: &PortSettings,
     ) -> io::Result<Self> {
         let (stop, stopped) = watch::channel(false);
         // Half for messages, half for HTTP/2 flow-control windows.
@@ -100,7 +101,8 @@ impl GrpcServer {
     }
 
     /// Waits until a task exits, which is a bug before `stop`. Returns the reason.
-    pub(crate) async fn failed(&mut self) -> String {
+    #[boxed]
+    pub async fn failed(&mut self) -> String {
         match self.tasks.join_next().await {
             Some(Ok(Err(error))) => error.to_string(),
             Some(Err(error)) => error.to_string(),
@@ -109,12 +111,13 @@ impl GrpcServer {
     }
 
     /// Stops accepting and starts a graceful shutdown of every connection.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.stop.send_replace(true);
     }
 
     /// Waits until the last connection is closed.
-    pub(crate) async fn closed(&mut self) {
+    #[boxed]
+    pub async fn closed(&mut self) {
         while let Some(ended) = self.tasks.join_next().await {
             if let Err(error) = ended {
                 tracing::error!(%error, "gRPC server task failed during shutdown");

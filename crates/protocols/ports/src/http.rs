@@ -13,7 +13,7 @@ use crate::connections::{ConnectionSlot, Connections};
 use crate::tracked_stream::{ConnectedClient, TrackedStream};
 
 /// Yields the connections that have completed or skipped the TLS handshake.
-pub(super) struct LimitedListener {
+pub struct LimitedListener {
     listener: TcpListener,
     connections: Connections,
     tls: BrokerTls,
@@ -21,7 +21,8 @@ pub(super) struct LimitedListener {
 }
 
 impl LimitedListener {
-    pub(super) fn new(listener: TcpListener, connections: Connections, tls: BrokerTls) -> Self {
+    /// Accepts from `listener` within the limits of `connections`. The caller runs [`Connections::sweep`].
+    pub fn new(listener: TcpListener, connections: Connections, tls: BrokerTls) -> Self {
         Self {
             listener,
             connections,

@@ -3,20 +3,20 @@
 use std::fmt::{Display, Write as _};
 
 /// Formats `name="value"`, escaping the value.
-pub(super) fn label(name: &str, value: &str) -> String {
+pub fn label(name: &str, value: &str) -> String {
     let value = value.replace('\\', "\\\\");
     let value = value.replace('"', "\\\"").replace('\n', "\\n");
     format!("{name}=\"{value}\"")
 }
 
 /// Writes the `HELP` and `TYPE` lines.
-pub(super) fn write_heading(text: &mut String, name: &str, kind: &str, help: &str) {
+pub fn write_heading(text: &mut String, name: &str, kind: &str, help: &str) {
     // Writing to a string does not fail.
     let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
 }
 
 /// Writes the line of one series. `labels` is comma-separated output of [`label`].
-pub(super) fn write_series(text: &mut String, name: &str, labels: &str, value: impl Display) {
+pub(crate) fn write_series(text: &mut String, name: &str, labels: &str, value: impl Display) {
     let _ = match labels {
         "" => writeln!(text, "{name} {value}"),
         labels => writeln!(text, "{name}{{{labels}}} {value}"),
@@ -24,14 +24,14 @@ pub(super) fn write_series(text: &mut String, name: &str, labels: &str, value: i
 }
 
 /// Writes the series of one metric.
-pub(super) struct MetricWriter<'a> {
+pub struct MetricWriter<'a> {
     text: &'a mut String,
     name: &'static str,
 }
 
 impl<'a> MetricWriter<'a> {
     /// Writes the `HELP` and `TYPE` lines.
-    pub(super) fn begin(
+    pub fn begin(
         text: &'a mut String,
         name: &'static str,
         kind: &str,
@@ -42,7 +42,7 @@ impl<'a> MetricWriter<'a> {
     }
 
     /// Adds a series. `labels` is comma-separated output of [`label`].
-    pub(super) fn add(&mut self, labels: &str, value: impl Display) {
+    pub fn add(&mut self, labels: &str, value: impl Display) {
         write_series(self.text, self.name, labels, value);
     }
 }

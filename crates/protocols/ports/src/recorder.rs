@@ -1,21 +1,26 @@
 //! The recorder behind the macros of `metrics`. A handle points directly at its series' atomics, so recording takes no
 //! lock. A series is never removed, so label values must come from a small fixed set.
 
+mod histograms;
+
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use metrics::atomics::AtomicU64;
-use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
+use metrics::{
+    Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SetRecorderError, SharedString,
+    Unit,
+};
 use parking_lot::{Mutex, RwLock};
 
-use super::histograms::Buckets;
-use super::text::{label, write_series};
+use self::histograms::Buckets;
+use crate::metric_text::{label, write_series};
 
 /// Every series that a crate has registered, and the help texts.
 #[derive(Default)]
-pub(super) struct MetricRecorder {
+pub struct MetricRecorder {
     counters: SeriesMap<AtomicU64>,
     /// A gauge's atomic holds the bits of an `f64`.
     gauges: SeriesMap<AtomicU64>,
@@ -26,8 +31,15 @@ pub(super) struct MetricRecorder {
 }
 
 impl MetricRecorder {
+    /// Creates a recorder and makes it the global one. Fails if the process already has one.
+    pub fn install() -> Result<Arc<Self>, SetRecorderError<Arc<Self>>> {
+        let recorder = Arc::new(Self::default());
+        metrics::set_global_recorder(recorder.clone())?;
+        Ok(recorder)
+    }
+
     /// Renders all series in Prometheus text format.
-    pub(super) fn render(&self, text: &mut String) {
+    pub fn render(&self, text: &mut String) {
         self.render_kind(text, "counter", &self.counters, render_counter);
         self.render_kind(text, "gauge", &self.gauges, render_gauge);
         self.render_kind(text, "histogram", &self.histograms, Buckets::render);

@@ -19,14 +19,17 @@ const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 
 /// The client of a connection, attached to each of its requests.
 #[derive(Clone)]
-pub(crate) struct ConnectedClient {
-    pub(crate) address: SocketAddr,
-    pub(crate) logins: Arc<HeaderLogins>,
-    pub(crate) activity: Arc<ConnectionActivity>,
+pub struct ConnectedClient {
+    /// The remote address.
+    pub address: SocketAddr,
+    /// The connection's origin, and the logins of its requests.
+    pub logins: Arc<HeaderLogins>,
+    /// The connection's counters, through which it can also be evicted.
+    pub activity: Arc<ConnectionActivity>,
 }
 
 /// A connection, its slot, and a guard `P` that is released with it.
-pub(crate) struct TrackedStream<P> {
+pub struct TrackedStream<P> {
     stream: Socket,
     client: ConnectedClient,
     slot: ConnectionSlot,

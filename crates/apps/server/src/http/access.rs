@@ -5,9 +5,9 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use broker::LoginError;
 use model::access::Principal;
+use ports::ConnectedClient;
 
 use super::HttpState;
-use crate::tracked_stream::ConnectedClient;
 
 const CHALLENGE: &str = "Basic realm=\"strandline\", Bearer realm=\"strandline\"";
 

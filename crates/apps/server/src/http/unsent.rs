@@ -10,9 +10,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http_body::Body as _;
 use parking_lot::Mutex;
-
-use crate::connections::ConnectionActivity;
-use crate::tracked_stream::ConnectedClient;
+use ports::{ConnectedClient, ConnectionActivity};
 
 /// Every connection may hold a response of this size.
 const SMALL_BYTES: usize = 64 << 10;

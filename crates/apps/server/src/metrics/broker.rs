@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use broker::{BrokerStats, PartitionStats, PartitionTotals};
-
-use super::text::{MetricWriter, label};
+use ports::metric_text::{MetricWriter, label};
 
 /// A summed metric: name, type, help and accessor.
 type SummedMetric = (

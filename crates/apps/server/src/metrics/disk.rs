@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::text::MetricWriter;
+use ports::metric_text::MetricWriter;
 
 /// Renders its size and free space, or nothing if `statvfs` fails.
 pub(super) fn render(text: &mut String, data: &Path) {

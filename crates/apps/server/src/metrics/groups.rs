@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use grpc_admin::GroupLag;
-
-use super::text::{MetricWriter, label};
+use ports::metric_text::{MetricWriter, label};
 
 /// Renders, per group and topic, the total lag in records and the largest lag in seconds. A total that lacks a partition
 /// is left out.

@@ -1,8 +1,7 @@
 //! Metrics of the peer network.
 
 use peers::PeerStats;
-
-use super::text::{MetricWriter, label};
+use ports::metric_text::{MetricWriter, label};
 
 /// A per-peer metric: name, type, help and accessor.
 type PeerMetric = (

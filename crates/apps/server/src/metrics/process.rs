@@ -1,6 +1,6 @@
 //! Process metrics under the standard names of the Prometheus client libraries.
 
-use super::text::{MetricWriter, label};
+use ports::metric_text::{MetricWriter, label};
 
 /// Renders the process metrics that the system provides.
 pub(super) fn render(text: &mut String) {

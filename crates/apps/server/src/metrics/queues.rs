@@ -4,10 +4,9 @@
 
 use std::fmt::Write as _;
 
+use ports::metric_text::{MetricWriter, label, write_heading};
 use queue_service::{DropCounts, DropReason, QueueCounts, QueueStats};
 use readable::visible_metrics;
-
-use super::text::{MetricWriter, label, write_heading};
 
 /// A count: names, type, help and accessor.
 type QueueMetric = (

@@ -1,8 +1,7 @@
 //! The transactions that this broker coordinates.
 
 use broker::Broker;
-
-use super::text::MetricWriter;
+use ports::metric_text::MetricWriter;
 
 pub(super) fn render(text: &mut String, broker: &Broker) {
     let now = broker.clock().now();

@@ -1,8 +1,7 @@
 //! The registry's size, and the transforms at this broker.
 
+use ports::metric_text::{MetricWriter, label};
 use transforms::TransformService;
-
-use super::text::{MetricWriter, label};
 
 pub(super) fn render(text: &mut String, service: &TransformService) {
     let (versions, bytes) = service.registry.catalog.state().size();

@@ -9,6 +9,7 @@ use broker::{Broker, ClusterGossip, NoGossip, SecuritySettings, StartingBroker};
 use futures_util::future::OptionFuture;
 use kafka_listener::KafkaProtocolListener;
 use management_api::ManagementApi;
+use ports::{ClientPortServer, GrpcServer};
 use queue_service::QueueService;
 use registry::SchemaRegistry;
 use tokio::task::{JoinHandle, JoinSet};
@@ -20,13 +21,11 @@ use super::sockets::ClientListeners;
 use super::{BrokerProcess, ReadyBroker};
 use crate::admin_socket::AdminSocket;
 use crate::background::BackgroundThread;
-use crate::client_port::ClientPortServer;
 use crate::cluster::{self, LocalMembership, PeerGossip};
 use crate::data_directory::StoredIdentity;
-use crate::grpc::GrpcServer;
 use crate::health::Health;
 use crate::storage::Storage;
-use crate::wiring::{api_settings, broker_settings};
+use crate::wiring::{api_settings, broker_settings, port_settings};
 use crate::{RunError, advertised, amqp, console, kafka, management, membership, security};
 
 /// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
@@ -73,8 +72,9 @@ impl Running {
         grpc_admin::set_started(&api.health).await;
         let cores = storage.cores();
         let listened_at = (listeners.grpc.address, listeners.kafka.address);
+        let limits = port_settings(settings);
         let port = listeners.grpc.listener;
-        let grpc = GrpcServer::start(port, cores, &api.routes, broker.clone(), tls, settings)?;
+        let grpc = GrpcServer::start(port, cores, &api.routes, broker.clone(), tls, &limits)?;
         let further = (listeners.further.into_iter())
             .map(|(name, bound)| (Some(name.into()), bound.listener));
         let ports = [(None, listeners.kafka.listener)]
@@ -83,12 +83,13 @@ impl Running {
             .collect();
         let kafka_listener =
             KafkaProtocolListener::new(queues.clone(), kafka::listener_settings(settings, tls));
-        let kafka = ClientPortServer::start(ports, cores, kafka_listener.clone(), tls, settings)?;
+        let kafka =
+            ClientPortServer::start_kafka(ports, cores, kafka_listener.clone(), tls, &limits)?;
         // Created without a port too, so that its metrics exist.
         let amqp = AmqpProtocolListener::new(queues.clone(), amqp::listener_settings(settings));
         let amqp_address = listeners.amqp.as_ref().map(|bound| bound.address);
-        let ports = listeners.amqp.map(|bound| vec![(None, bound.listener)]);
-        let amqp = ports.map(|ports| ClientPortServer::start(ports, cores, amqp, tls, settings));
+        let port = listeners.amqp.map(|bound| bound.listener);
+        let amqp = port.map(|port| ClientPortServer::start_amqp(port, cores, amqp, tls, &limits));
         if let Some(admin_socket) = &process.admin_socket {
             let serve = admin_socket.serve(api.routes.clone(), settings.streams_per_connection_max);
             background.spawn_on(serve, cores.handle(0));

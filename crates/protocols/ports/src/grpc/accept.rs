@@ -45,7 +45,7 @@ pub(super) fn accept(
             |activity: &ConnectionActivity| is_slow(activity) && broker.is_short_of_fetch_memory();
         tokio::select! {
             () = accept_all => {}
-            () = connections.sweep(is_in_the_way) => {}
+            () = connections.sweep_with(is_in_the_way) => {}
             // A dropped sender also means stop.
             _ = stopped.wait_for(|stop| *stop) => {}
         }

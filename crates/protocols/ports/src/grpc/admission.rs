@@ -19,7 +19,7 @@ use tower::{Layer, Service};
 
 use super::calls::{CallSlot, Calls};
 use super::request_body::BudgetedRequestBody;
-use crate::settings::Settings;
+use crate::settings::PortSettings;
 use crate::tracked_stream::ConnectedClient;
 
 /// Client-streaming methods. All other methods hold their message's memory until they respond.
@@ -43,14 +43,14 @@ pub(super) struct AdmissionLayer {
 
 impl AdmissionLayer {
     /// `memory_bytes` is the total budget for incoming messages.
-    pub(super) fn new(settings: &Settings, memory_bytes: u64) -> Self {
+    pub(super) fn new(settings: &PortSettings, memory_bytes: u64) -> Self {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let message_bytes_max = size(settings.message_bytes_max);
         Self {
             calls: Calls::new(size(settings.calls_max)),
             memory: RequestMemoryPool::new(message_bytes_max, size(memory_bytes)),
             message_bytes_max,
-            require_tls: settings.security.require_tls,
+            require_tls: settings.require_tls,
             plaintext_refusals: Arc::default(),
         }
     }

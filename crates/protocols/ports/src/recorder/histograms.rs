@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use metrics::HistogramFn;
 
-use super::text::write_series;
+use crate::metric_text::write_series;
 
 /// Upper bounds of all histograms, in seconds: from a write to the page cache to a stalled disk.
 const BOUNDS: [f64; 17] = [
