@@ -115,7 +115,7 @@ impl QueueService {
                 "deletion only if unused, because its readers are not counted",
             )?;
         }
-        if if_empty && crate::intake::has_records(self, queue).await? {
+        if if_empty && crate::intake::has_unmoved_records(self, queue).await? {
             return Err(refused(queue, OperationRefusal::NotEmpty));
         }
         let counts = self.queue_status(queue).await?.total;

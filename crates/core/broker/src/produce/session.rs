@@ -1,4 +1,7 @@
 //! The produce session, which submits the batches of one gRPC stream or call, or of one Kafka connection.
+//!
+//! Each batch reserves a *slot* in a bounded queue, and its outcome fills that slot later. So many batches are in
+//! flight at once, but their results come out in the order of submission.
 
 use std::sync::Arc;
 
@@ -20,23 +23,22 @@ use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
 use crate::{At, Broker, Caller, PartitionError, ProduceBatchError};
 
-/// How many batches use up one unit of tokio's cooperative budget. A task must yield after 128 units, and the batches
-/// of pipelined requests are written to their partitions together only up to that point.
+/// Tokio makes a task yield after 128 units of its cooperative budget. Only batches that are submitted between two
+/// yields are written to their partitions together, so several batches share one unit.
 const BATCHES_PER_BUDGET_UNIT: u64 = 8;
 
-/// Submits batches, each with a label that the caller chooses. Dropping it ends the session; batches that were already
+/// Submits batches, each with a tag that the caller chooses. Dropping it ends the session; batches that were already
 /// submitted still get their results.
 pub struct ProduceSession<L = u64> {
     broker: Arc<Broker>,
     caller: Option<Caller>,
     client_id: String,
     last_topic: LastTopic,
-    home: CoreAffinity,
+    affinity: CoreAffinity,
     submitted: u64,
-    /// Whether the session may write to internal topics.
+    /// Whether the session may write to internal topics. Such a session is also exempt from `producers_max`.
     pub(crate) is_of_service: bool,
-    /// Whether the session's producers are exempt from `producers_max`.
-    is_of_broker: bool,
+    is_exempt_from_producers_max: bool,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
@@ -48,7 +50,8 @@ pub struct ProduceResults<L = u64> {
     slots: Arc<ResultSlots<L>>,
 }
 
-/// The slot of a batch that the caller answers itself.
+/// The slot of a batch that the caller answers itself, such as a batch that it forwards to another broker. Dropping it
+/// completes the slot with its original tag and `outcome: None`.
 pub struct OwnSlot<L> {
     slots: Arc<ResultSlots<L>>,
     position: SlotPosition,
@@ -66,10 +69,10 @@ impl Broker {
             caller: None,
             client_id: String::new(),
             last_topic: LastTopic::new(self),
-            home: CoreAffinity::default(),
+            affinity: CoreAffinity::default(),
             submitted: 0,
             is_of_service: false,
-            is_of_broker: false,
+            is_exempt_from_producers_max: false,
             priority: SpacePriority::Producing,
             sink: slots.clone(),
             slots: slots.clone(),
@@ -80,7 +83,7 @@ impl Broker {
 
 impl<L: Send + 'static> ProduceSession<L> {
     /// Names the client of the following batches. A missing topic is then created only if that client may create it and
-    /// is within its quota. The listener checks Write before it submits.
+    /// is within its quota. The session does not check the permission to write; the listener must do that first.
     pub fn set_caller(&mut self, caller: Caller, client_id: &str) {
         self.caller = Some(caller);
         client_id.clone_into(&mut self.client_id);
@@ -95,11 +98,12 @@ impl<L: Send + 'static> ProduceSession<L> {
     /// Exempts the producers of the following batches from `producers_max`. The broker has few producers of its own,
     /// and clients that have used up the limit must not stop queues and transforms.
     pub fn set_of_broker(&mut self) {
-        self.is_of_broker = true;
+        self.is_exempt_from_producers_max = true;
     }
 
     /// Submits a batch as it came from the client. Its result, success or error, arrives in [`ProduceResults`] with
-    /// `tag`. A batch with [`Acks::None`] has a result only if it is refused.
+    /// `tag`. A batch with [`Acks::None`] has a result only if it is refused. Even that result is dropped if no
+    /// slot is free, because such a client may never read.
     ///
     /// Waits while a missing topic is created, while this broker takes over the partition, and while too many bytes are
     /// in flight. Also waits while `produce_session_batches_max` results have not been taken, so the caller must take
@@ -122,19 +126,20 @@ impl<L: Send + 'static> ProduceSession<L> {
         self.submit_to(to, batch, acks, tag).await;
     }
 
-    /// Like [`ProduceSession::submit`], with the destination's preconditions.
+    /// Like [`ProduceSession::submit`], but `to` can also require a topic id or a base offset, and carry the
+    /// coordinator's verdict on a transactional batch.
     pub async fn submit_to(&mut self, to: Destination<'_>, batch: Batch, acks: Acks, tag: L) {
         self.submitted += 1;
         if self.submitted.is_multiple_of(BATCHES_PER_BUDGET_UNIT) {
             consume_budget().await;
         }
-        let numbered = BatchSequence::of(&to, batch.header());
-        let mut unfinished = SubmissionGuard {
-            position: self.slots.begin(tag, acks, numbered).await,
+        let sequence = BatchSequence::of(&to, batch.header());
+        let mut guard = SubmissionGuard {
+            position: self.slots.begin(tag, acks, sequence).await,
             slots: &self.slots,
             partition: None,
-            is_of_broker: self.is_of_broker || self.is_of_service,
-            is_over: false,
+            is_exempt_from_producers_max: self.is_exempt_from_producers_max || self.is_of_service,
+            is_disarmed: false,
         };
         let client_id = self.client_id.as_str();
         let creator = (self.caller.as_ref()).map(|caller| TopicCreator { caller, client_id });
@@ -144,8 +149,8 @@ impl<L: Send + 'static> ProduceSession<L> {
                 Err(ProduceBatchError::InternalTopic)
             }
             Ok(located) => {
-                self.home.count(located.partition.group.runtime());
-                unfinished
+                self.affinity.count(located.partition.group.runtime());
+                guard
                     .propose(&self.broker, located, to, batch, self.priority, &self.sink)
                     .await
             }
@@ -153,9 +158,9 @@ impl<L: Send + 'static> ProduceSession<L> {
         };
         if let Err(error) = proposed {
             let error = At::new(to.topic, to.partition, error);
-            self.slots.finish(unfinished.position, Err(error));
+            self.slots.finish(guard.position, Err(error));
         }
-        unfinished.is_over = true;
+        guard.is_disarmed = true;
     }
 
     /// Reserves the next slot for a batch that the caller answers itself. Waits for a free slot like
@@ -163,13 +168,14 @@ impl<L: Send + 'static> ProduceSession<L> {
     pub async fn own_slot(&mut self, tag: L) -> OwnSlot<L> {
         consume_budget().await;
         OwnSlot {
+            // With `Acks::Quorum`, a slot always yields a result.
             position: self.slots.begin(tag, Acks::Quorum, None).await,
             slots: self.slots.clone(),
         }
     }
 
-    /// Whether this broker leads the partition with a valid lease. Checks only the topic of the last batch, and returns
-    /// false for any other.
+    /// Whether this broker is known to lead the partition with a valid lease. False may also mean unknown: only the
+    /// cached topic of the last batch is checked, and any change to the broker's partitions clears that cache.
     pub fn leads(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let found = self.last_topic.find(topic, partition);
         found.is_some_and(|found| {
@@ -181,7 +187,7 @@ impl<L: Send + 'static> ProduceSession<L> {
     /// The runtime of the partitions that most batches go to, once there is a clear majority. A batch that is submitted
     /// on that runtime need not wake another thread.
     pub fn home(&self) -> Option<&Handle> {
-        self.home.core()
+        self.affinity.core()
     }
 
     /// Waits until the [`ProduceResults`] are dropped.
@@ -198,11 +204,13 @@ struct SubmissionGuard<'a, L> {
     /// Set just before the proposal. From then on the batch may be written, so a cancellation leaves its outcome
     /// unknown.
     partition: Option<Arc<LocalPartition>>,
-    is_of_broker: bool,
-    is_over: bool,
+    is_exempt_from_producers_max: bool,
+    /// Set once the slot is complete, or replication will complete it.
+    is_disarmed: bool,
 }
 
 impl<L> SubmissionGuard<'_, L> {
+    /// Validates the batch, waits for capacity and proposes it. After `Ok`, the outcome arrives through `sink`.
     async fn propose(
         &mut self,
         broker: &Broker,
@@ -218,31 +226,30 @@ impl<L> SubmissionGuard<'_, L> {
         if config.validates_schemas() {
             broker.validate_schemas(&topic.topic, &batch).await?;
         }
+        let verdict = to.transaction.cloned().transpose();
+        let terms = verdict.map_err(ProduceBatchError::Transaction)?;
         let conditions = AppendConditions {
             offset: to.offset,
-            transaction: to
-                .transaction
-                .cloned()
-                .transpose()
-                .map_err(ProduceBatchError::Transaction)?
-                .unwrap_or_default(),
+            transaction: terms.unwrap_or_default(),
         };
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {
             true => PartitionError::ShuttingDown.into(),
             false => partition.not_proposed(error),
         };
-        if let Some(short) = broker.short_follower(&partition.group, priority, bytes, false)
+        // Refuse the batch if no quorum has the disk space. A replica that does not serve as leader goes on to `admit`,
+        // which waits for its takeover or refuses.
+        if let Some(follower) = broker.short_follower(&partition.group, priority, bytes, false)
             && partition.group.serves()
         {
             return Err(ProduceBatchError::NoSpace {
                 needed: bytes,
-                free: short.bytes,
+                free: follower.bytes,
             });
         }
-        // Take the partition's share first, so that waiting for it holds no broker-wide memory.
+        // Wait for the partition's `uncommitted_bytes_max` first, so that this wait holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;
-        if !self.is_of_broker {
+        if !self.is_exempt_from_producers_max {
             let admitted = partition.group.admit_producer(batch.header());
             admitted.map_err(ProduceBatchError::TooManyProducers)?;
         }
@@ -253,18 +260,20 @@ impl<L> SubmissionGuard<'_, L> {
         let proposed = Proposed {
             records: u32::try_from(batch.header().record_count()).unwrap_or(0),
             bytes,
-            // The partition may not have applied a recent config change yet, so take the weaker of the two.
+            // The acknowledgement reports this durability. The partition may not have applied a recent config change
+            // yet, so promise only the weaker of the two.
             durability: weaker(config.durability, partition.durability()),
             append_time: checked.append_time,
             partition: partition.clone(),
             at: Instant::now(),
             _memory: memory,
         };
+        // Fails if an earlier batch of this producer was refused and not yet resent, so that no batch overtakes it.
         self.slots.propose(self.position, proposed)?;
         self.partition = Some(partition.clone());
-        let tag = self.position.as_tag();
+        let slot = self.position.as_tag();
         let proposed = admission
-            .propose(batch, conditions, priority, sink, tag)
+            .propose(batch, conditions, priority, sink, slot)
             .await;
         proposed.map_err(refused)
     }
@@ -272,7 +281,7 @@ impl<L> SubmissionGuard<'_, L> {
 
 impl<L> Drop for SubmissionGuard<'_, L> {
     fn drop(&mut self) {
-        if self.is_over {
+        if self.is_disarmed {
             return;
         }
         match &self.partition {
@@ -280,6 +289,7 @@ impl<L> Drop for SubmissionGuard<'_, L> {
                 self.position,
                 Err(partition.at(ProduceBatchError::OutcomeUnknown)),
             ),
+            // The batch was never proposed, so its result has `outcome: None`.
             None => self.slots.answered(self.position, None),
         }
     }
@@ -292,7 +302,7 @@ impl<L> Drop for ProduceSession<L> {
 }
 
 impl<L> OwnSlot<L> {
-    /// Completes the slot. Its result has the label `tag` and no outcome.
+    /// Completes the slot. Its result has this `tag` and `outcome: None`.
     pub fn answer(self, tag: L) {
         self.slots.answered(self.position, Some(tag));
     }
@@ -322,7 +332,7 @@ impl<L> ProduceResults<L> {
         self.slots.await_first(count).await;
     }
 
-    /// Takes up to `count` results without waiting; unfinished batches have no outcome.
+    /// Takes up to `count` results without waiting. An unfinished batch has `outcome: None`, and may still commit.
     pub fn give_up(&mut self, count: usize, results: &mut Vec<ProduceResult<L>>) {
         self.slots.give_up(results, count);
     }

@@ -64,10 +64,10 @@ impl Dormant {
     }
 
     /// The followers that hold the whole log and have been heard from within `time`.
-    pub(super) fn level_within(&self, time: Duration) -> Vec<ReplicaId> {
-        let is_level =
+    pub(super) fn caught_up_within(&self, time: Duration) -> Vec<ReplicaId> {
+        let is_caught_up =
             |one: &&DormantPeer| one.matched() == Some(self.last) && one.was_heard_within(time);
-        (self.followers().iter().filter(is_level))
+        (self.followers().iter().filter(is_caught_up))
             .map(|one| one.contact.replica)
             .collect()
     }

@@ -43,10 +43,10 @@ pub(crate) async fn send(
         if is_partition
             && rests_from <= Instant::now()
             && since_start(instances.quorum_silence()) >= interval / 2
-            && let Some(quiet) = instances.quiet_leader(raft).map(Arc::new)
+            && let Some(rest_state) = instances.state_to_rest_with(raft).map(Arc::new)
         {
-            match Box::pin(timeout(interval, issue_enrolments(instances, &quiet))).await {
-                Ok(true) => has_written = Box::pin(instances.rest(raft, &quiet)).await,
+            match Box::pin(timeout(interval, issue_enrolments(instances, &rest_state))).await {
+                Ok(true) => has_written = Box::pin(instances.rest(raft, &rest_state)).await,
                 _ => rests_from = Instant::now() + interval * RESTLESS_BEATS,
             }
         }
@@ -75,9 +75,9 @@ fn is_silent_after(unconfirmed: Duration, lease: Duration) -> bool {
 }
 
 /// Offers each follower an enrolment for a rest. Returns whether all of them hold one.
-async fn issue_enrolments(instances: &Instances, quiet: &Dormant) -> bool {
-    let asked = (quiet.followers().iter())
-        .map(|one| enrolments::offer(instances, RequestKind::Rest, quiet, one));
+async fn issue_enrolments(instances: &Instances, rest_state: &Dormant) -> bool {
+    let asked = (rest_state.followers().iter())
+        .map(|one| enrolments::offer(instances, RequestKind::Rest, rest_state, one));
     (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsEnrolment)))
 }
 

@@ -1,8 +1,13 @@
-//! A quiet partition *rests*: its Raft instances stay, and [pulses](crate::pulse) replace their heartbeats.
+//! A partition without writes *rests*: its Raft instances keep running, but the [pulses](crate::pulse) between brokers
+//! replace their heartbeats.
 //!
-//! The leader's Raft instance does not see the pulses, so it believes that its lease has ended, and would refuse
-//! proposals. Before the instance is used again, one heartbeat is [answered locally](crate::raft::replay). That answer
-//! never confirms a read, and never extends the [real lease](super::lease).
+//! Before a rest, the leader gives each follower an [enrolment](crate::pulse::Enrolment). While the enrolment lasts,
+//! each answered pulse counts as a heartbeat of this partition. The rest ends when any enrolment ends.
+//!
+//! There are two leases: openraft's, which counts only its own requests, and the [real lease](super::lease), which also
+//! counts pulses. openraft's expires during a rest, so it would refuse proposals. Before the instance is used again,
+//! one heartbeat is therefore [answered locally](crate::raft::replay). That answer never confirms a read, and never
+//! extends the real lease.
 
 use std::mem;
 use std::sync::Arc;
@@ -28,25 +33,26 @@ pub(crate) struct RaftWrite {
     pub(crate) responder: AckResponder<ClientWriteResult<Types>>,
 }
 
-/// Holds back the users of a leader's instance until its rest has ended.
+/// Holds back the callers that need a leader's Raft instance until its rest has ended. A caller must first
+/// [claim](super::uses::Uses::claim) the instance, so that no new rest begins.
 #[derive(Default)]
 pub(crate) struct RestGate {
-    /// `None` unless the leader rests.
+    /// `None` while the gate is open, that is, unless the leader rests.
     waiting: Mutex<Option<RestWaiters>>,
     opened: Notify,
 }
 
 struct RestWaiters {
-    /// The resting leader's state. Callers end its enrolments themselves instead of leaving that to the home core, so
-    /// that the followers replace a leader whose core hangs.
-    quiet: Arc<Dormant>,
+    /// Callers end the enrolments in this state on their own thread. So if the partition's thread hangs, pulses stop
+    /// counting as its heartbeats, and the followers elect another leader.
+    rest_state: Arc<Dormant>,
     writes: Vec<RaftWrite>,
 }
 
 /// Ends a rest on drop, so that a cancelled rest ends too.
 struct RestGuard<'a> {
     instances: &'a Instances,
-    quiet: &'a Arc<Dormant>,
+    rest_state: &'a Arc<Dormant>,
 }
 
 impl RaftWrite {
@@ -61,33 +67,32 @@ impl RaftWrite {
 
 impl RestGate {
     /// If the leader rests, ends the rest and queues the write, which the resting task then submits. That way a request
-    /// for many partitions does not wait for each to wake. Otherwise returns the write. The caller has claimed the
-    /// instance.
+    /// for many partitions does not wait for each to wake. Otherwise returns the write.
     pub(crate) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
         match &mut *self.waiting.lock() {
             None => return Some(write),
             Some(waiting) => {
-                waiting.quiet.end_enrolments();
+                waiting.rest_state.end_enrolments();
                 waiting.writes.push(write);
             }
         }
         None
     }
 
-    /// Ends the rest, if there is one. The caller has claimed the instance.
+    /// Ends the rest, if there is one, and waits until the gate is open.
     pub(super) async fn open(&self) {
         loop {
             let opened = self.opened.notified();
             match &*self.waiting.lock() {
                 None => return,
-                Some(waiting) => waiting.quiet.end_enrolments(),
+                Some(waiting) => waiting.rest_state.end_enrolments(),
             }
             opened.await;
         }
     }
 
     /// Takes the queued writes. Opens the gate and returns `None` only once none is left, so that no later write
-    /// overtakes a queued one.
+    /// overtakes a queued one. Wakes no caller: [`RestGuard`] does that.
     fn take_writes(&self) -> Option<Vec<RaftWrite>> {
         let mut waiting = self.waiting.lock();
         waiting.take_if(|it| it.writes.is_empty());
@@ -96,38 +101,43 @@ impl RestGate {
 }
 
 impl Instances {
-    /// The state that this leader would rest with, if everything is committed and every follower holds the whole log.
-    pub(crate) fn quiet_leader(&self, raft: &Instance) -> Option<Dormant> {
-        let quiet = self.dormant_leader(raft)?;
-        let is_level = (quiet.followers().iter())
-            .all(|one| one.contact.has_session() && one.matched() == Some(quiet.last));
-        (is_level && !quiet.followers().is_empty() && self.is_unused(raft, &quiet)).then_some(quiet)
+    /// The state that this leader would rest with, if everything is committed, and every follower holds the whole log
+    /// and answers pulses.
+    pub(crate) fn state_to_rest_with(&self, raft: &Instance) -> Option<Dormant> {
+        let rest_state = self.dormant_leader(raft)?;
+        let are_all_ready = (rest_state.followers().iter())
+            .all(|one| one.contact.has_session() && one.matched() == Some(rest_state.last));
+        (are_all_ready && !rest_state.followers().is_empty() && self.is_unused(raft, &rest_state))
+            .then_some(rest_state)
     }
 
-    /// Rests until the instance is needed or an enrolment of `quiet` ends. Returns whether proposals have ended the
-    /// rest.
-    pub(crate) async fn rest(&self, raft: &Instance, quiet: &Arc<Dormant>) -> bool {
+    /// Rests until the instance is needed or an enrolment ends; does not rest if the instance is no longer idle.
+    /// Returns whether it submitted queued writes, which make a heartbeat unnecessary.
+    pub(crate) async fn rest(&self, raft: &Instance, rest_state: &Arc<Dormant>) -> bool {
         {
-            // Users claim the instance before they take this lock.
+            // Callers claim the instance before they take this lock. So either this check sees the claim, or the caller
+            // sees the closed gate.
             let mut waiting = self.rest_gate.waiting.lock();
-            if !self.is_unused(raft, quiet) {
+            if !self.is_unused(raft, rest_state) {
                 return false;
             }
             *waiting = Some(RestWaiters {
-                quiet: quiet.clone(),
+                rest_state: rest_state.clone(),
                 writes: Vec::new(),
             });
         }
-        let _rests = RestGuard {
+        let _guard = RestGuard {
             instances: self,
-            quiet,
+            rest_state,
         };
-        *self.last_quiet.lock() = Some(quiet.clone());
-        let enrolments = (quiet.followers().iter())
+        // The real lease counts the pulses of this rest, even after the rest has ended.
+        *self.last_quiet.lock() = Some(rest_state.clone());
+        // An enrolment that has already ended gives `None`, which is ready at once.
+        let enrolment_ends = (rest_state.followers().iter())
             .map(|one| Box::pin(OptionFuture::from(one.enrolment_ends())));
-        select_all(enrolments).await;
-        quiet.end_enrolments();
-        self.renew_raft_lease(raft, quiet).await;
+        select_all(enrolment_ends).await;
+        rest_state.end_enrolments();
+        self.renew_raft_lease(raft, rest_state).await;
         let mut has_written = false;
         while let Some(writes) = self.rest_gate.take_writes() {
             has_written = true;
@@ -138,21 +148,24 @@ impl Instances {
         has_written
     }
 
-    fn is_unused(&self, raft: &Instance, quiet: &Dormant) -> bool {
-        self.uses.is_free() && self.is_idle(raft, quiet.vote(), quiet.last)
+    fn is_unused(&self, raft: &Instance, rest_state: &Dormant) -> bool {
+        self.uses.is_free() && self.is_idle(raft, rest_state.vote(), rest_state.last)
     }
 
-    async fn renew_raft_lease(&self, raft: &Instance, quiet: &Dormant) {
+    /// Renews openraft's lease by answering one heartbeat locally, for the followers that hold the whole log and were
+    /// heard within the lease. Does nothing if openraft's lease is fresh, or if the real lease has ended: the followers
+    /// must then answer themselves.
+    async fn renew_raft_lease(&self, raft: &Instance, rest_state: &Dormant) {
         let is_fresh = |now: &RaftDataMetrics<Types>| {
             (now.last_quorum_acked).is_some_and(|at| at.elapsed() < self.lease() / 2)
         };
         let mut metrics = raft.data_metrics();
-        if is_fresh(&metrics.borrow_watched()) || !self.holds_lease(quiet) {
+        if is_fresh(&metrics.borrow_watched()) || !self.holds_lease(rest_state) {
             return;
         }
-        let level = quiet.level_within(self.lease());
-        let _replay = self.shared.links.replay.begin(quiet.last, level);
-        // The keeper reports an instance that has stopped.
+        let caught_up = rest_state.caught_up_within(self.lease());
+        let _replay = self.shared.links.replay.begin(rest_state.last, caught_up);
+        // An error means that the instance has stopped, which the group's maintenance task (`keeper`) reports.
         let _ = raft.trigger().heartbeat().await;
         let _ = timeout(self.lease() / 4, metrics.wait_until(is_fresh)).await;
     }
@@ -160,10 +173,14 @@ impl Instances {
 
 impl Drop for RestGuard<'_> {
     fn drop(&mut self) {
-        let Self { instances, quiet } = self;
-        quiet.end_enrolments();
+        let Self {
+            instances,
+            rest_state,
+        } = self;
+        rest_state.end_enrolments();
         let unsent = instances.rest_gate.waiting.lock().take();
         for write in unsent.into_iter().flat_map(|it| it.writes) {
+            // The write was never submitted, so report `NotLeader` instead of an unknown outcome.
             write.responder.refuse();
         }
         instances.rest_gate.opened.notify_waiters();

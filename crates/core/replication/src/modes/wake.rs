@@ -101,7 +101,7 @@ impl Instances {
 
     async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started {
         let last = Some(dormant.last);
-        let known = dormant.level_within(self.lease());
+        let known = dormant.caught_up_within(self.lease());
         *self.last_quiet.lock() = Some(dormant.clone());
         let _replay = self.shared.links.replay.begin(dormant.last, known.clone());
         let started = self.start(StartRole::ResumesLeading).await;

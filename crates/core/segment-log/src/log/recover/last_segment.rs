@@ -1,4 +1,7 @@
 //! Recovers the last segment: truncates a torn tail and makes the rest durable.
+//!
+//! Everything below the log's [recorded end](crate::recorded_ends) is known to be durable. Bad data below it is
+//! *damage*, and the log does not open. Bad data above it is a *torn tail*, left by a crash during a write.
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
@@ -12,14 +15,16 @@ use crate::segment::{ActiveSegment, SegmentFile};
 
 /// The most bytes that are read and rewritten at once.
 const STEP_BYTES: u64 = 1 << 20;
-/// How many bytes after the last batch are searched for the remains of a torn write.
+/// How many bytes after the last batch are searched for the remains of a torn write. The search only decides
+/// whether a warning is logged; the tail is cut either way.
 const LOOK_AHEAD_BYTES: u64 = 64 << 10;
 
 /// The active segment and its file.
 pub(super) type ResumedSegment = (ActiveSegment, Arc<dyn DiskFile>);
 
 impl Recovery<'_> {
-    /// Returns the segment to append to; `None` if it holds no valid batch.
+    /// Cuts the torn tail and returns the segment to append to. Deletes the segment and returns `None` if it holds no
+    /// valid batch.
     pub(super) fn last_segment(
         &mut self,
         scanned: ScannedSegment,
@@ -32,11 +37,12 @@ impl Recovery<'_> {
             first_time,
             recorded_position,
         } = scanned;
-        let recorded = self
+        let recorded_index = self
             .recorded
             .map_or(LogIndex::ZERO, |recorded| recorded.index);
-        // Ending below the recorded end is damage even among purged entries, because later entries may be needed.
-        if summary.end_index < recorded {
+        // A scan that stops below the recorded end has found damage. This holds even if the bad batch is already
+        // purged, because the scan cannot reach the later entries, which may still be needed.
+        if summary.end_index < recorded_index {
             let reason = bad.unwrap_or_else(|| "zeros where a batch should be".to_owned());
             let file = summary.name.log_file();
             return Err(self.damaged_at(&file, summary.bytes, reason, summary.end_index));
@@ -49,6 +55,7 @@ impl Recovery<'_> {
         }
         if summary.bytes == 0 {
             self.remove(&[summary.name])?;
+            // The log ends where the earlier segments end, or else where this empty segment begins.
             self.end = self.end.or(Some(summary.end()));
             return Ok(None);
         }
@@ -56,11 +63,13 @@ impl Recovery<'_> {
             .map_err(|error| self.io(error))?;
         self.end = Some(summary.end());
         let now = self.shared.clock.now();
-        // A restart must not reset the segment's age, or an idle segment would never be sealed.
+        // The append times are lost. The first batch's timestamp stands in for the first append, or restarts could keep
+        // an idle segment from being sealed. The last append counts as now, so that retention deletes nothing early.
         summary.first_append = first_time.map(|first| first.min(now));
         summary.last_append = Some(now);
         let segment = Arc::new(SegmentFile::new(self.path, summary.name, summary.bytes));
         segment.attach(file.clone());
+        // The scan has just verified these checksums.
         segment.verified.lock().add(0..summary.bytes);
         let active = ActiveSegment {
             summary,
@@ -70,23 +79,24 @@ impl Recovery<'_> {
         Ok(Some((active, file)))
     }
 
-    /// Truncates after the last valid batch, including zeros: the page cache may show zeros from a truncation that the
-    /// disk lacks. For `fsync` logs, rewrites the data above the recorded end, because after a failed sync the page
-    /// cache shows entries that the disk lacks. Always syncs, because a killed process may not have.
+    /// Shortens the file to `end` bytes and makes them durable. Always syncs, because a killed process may not have.
     pub(super) fn truncate_and_sync(
         &self,
         file: &dyn DiskFile,
         end: u64,
-        recorded: Option<u64>,
+        recorded_position: Option<u64>,
     ) -> io::Result<()> {
+        // Cut trailing zeros too. Raft's log truncation overwrites entries with zeros, and if those zeros were never
+        // synced, the disk still holds the old entries.
         if file.length() > end {
             file.set_length(end)?;
         }
+        // After a failed sync, the page cache may show entries that the disk lacks. So an `fsync` log writes everything
+        // above the recorded end again, for the sync below to cover.
         let rewrites = self.settings.durability == Durability::Fsync;
-        let kept = recorded.unwrap_or(end)..end;
-        let mut position = kept.start;
-        while rewrites && position < kept.end {
-            let length = (kept.end - position).min(STEP_BYTES);
+        let mut position = recorded_position.unwrap_or(end);
+        while rewrites && position < end {
+            let length = (end - position).min(STEP_BYTES);
             let mut bytes = vec![0; length as usize];
             file.read_at(FilePosition::new(position), &mut bytes)?;
             file.write_at(FilePosition::new(position), &[IoSlice::new(&bytes)])?;
@@ -96,8 +106,8 @@ impl Recovery<'_> {
     }
 }
 
-/// Whether the next bytes of the file are anything but reserved zeros: a power cut may lose a batch's first sector and
-/// keep later ones.
+/// Whether non-zero bytes follow `position`. Segments are zero-filled ahead of the appends, so zeros normally mean the
+/// end of the log. But a power cut may lose a batch's first sector and keep later ones.
 fn has_data_from(file: &dyn DiskFile, position: u64) -> bool {
     let length = file.length().saturating_sub(position).min(LOOK_AHEAD_BYTES);
     let mut bytes = vec![0; length as usize];
