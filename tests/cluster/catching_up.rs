@@ -1,5 +1,6 @@
-//! A broker that returns with a large lag is not ready until it has caught up, at the configured rate.
+//! A broker that returns catches up, whatever the size of the batches. With a large lag, it is not ready until then.
 
+use strandline_tests::harness::kafka::{ask, produce};
 use strandline_tests::harness::{Cluster, eventually, get};
 
 const TOPIC: &str = "busy";
@@ -49,4 +50,24 @@ fn a_lagging_broker_is_not_ready_until_caught_up_despite_leader_changes() {
         "ready with {there} of {BATCHES}"
     );
     assert!(changes > 0, "nobody else led meanwhile");
+}
+
+#[test]
+fn a_batch_larger_than_any_grpc_message_reaches_a_running_and_a_returning_follower() {
+    let mut cluster = Cluster::start(3);
+    cluster
+        .create_topic(TOPIC, 1, 3, &["max.message.bytes=64MiB"])
+        .ok();
+    let behind = (cluster.await_leader(TOPIC, 0) + 1) % 3;
+    cluster.kill(behind);
+    let request = produce(TOPIC, &vec![b'x'; 21 << 20]);
+    eventually("the batch is acknowledged", || {
+        let leader = cluster.leader(TOPIC, 0).filter(|id| *id != behind)?;
+        let answer = ask(&cluster.kafka(leader), &request, 9);
+        (answer.responses[0].partition_responses[0].error_code == 0).then_some(())
+    });
+    cluster.restart(behind);
+    eventually("the returning broker has the batch", || {
+        (batches_of(&cluster, behind) > 0).then_some(())
+    });
 }

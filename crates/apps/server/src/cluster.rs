@@ -83,7 +83,7 @@ pub(crate) fn start(
     )?)
 }
 
-/// Raises the peer limits to fit the largest client message plus its envelope.
+/// Raises the peer limits to fit the largest gRPC message plus its envelope. The largest batch fits at any setting.
 fn limits(settings: &Settings) -> PeerLimits {
     let defaults = PeerLimits::default();
     let message = usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX);

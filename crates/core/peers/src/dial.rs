@@ -171,7 +171,7 @@ async fn shake_hands(
             response.headers().get("grpc-message")
         )));
     }
-    let mut incoming = Incoming::new(response.into_body(), limits.frame_bytes_max);
+    let mut incoming = Incoming::new(response.into_body(), limits.incoming_bytes_max());
     match incoming.next().await {
         Ok(PeerFrame::Hello(hello)) => Ok(Dialled {
             hello,

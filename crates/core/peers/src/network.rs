@@ -462,12 +462,20 @@ async fn follow_book(shared: Arc<PeerContext>) {
 
 impl Peers for PeerNetwork {
     fn call(&self, to: ReplicaId, request: PeerRequest, timeout: Duration) -> Called {
-        let limit = self.shared.settings.limits.frame_bytes_max;
+        let link = self.shared.links.read().by_replica.get(&to).cloned();
+        let limits = &self.shared.settings.limits;
         let bytes = request.payload_bytes();
+        let mut limit = limits.frame_bytes_max;
+        // Only a large request pays for looking up the peer's `Hello`.
+        if bytes + OVERHEAD_BYTES_MAX > limit
+            && let Some(link) = &link
+            && let Some(peer) = self.shared.roster.hello_of(link.broker)
+        {
+            limit = limits.outgoing_bytes_max(request.kind, &peer);
+        }
         if bytes + OVERHEAD_BYTES_MAX > limit {
             return std::future::ready(Err(PeerCallError::TooLarge { bytes, limit })).boxed();
         }
-        let link = self.shared.links.read().by_replica.get(&to).cloned();
         match link {
             Some(link) => link.outbox.call(to, request, timeout),
             None => {

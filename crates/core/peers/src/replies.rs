@@ -25,7 +25,6 @@ pub(crate) struct Replies {
     /// Notified when capacity may have been freed.
     capacity_freed: Notify,
     held_bytes_max: usize,
-    frame_bytes_max: usize,
     /// The peer's counters, set after its `Hello`.
     counters: OnceLock<Arc<Counters>>,
 }
@@ -46,12 +45,11 @@ struct RepliesState {
 }
 
 impl Replies {
-    pub(crate) fn new(held_bytes_max: usize, frame_bytes_max: usize) -> Arc<Self> {
+    pub(crate) fn new(held_bytes_max: usize) -> Arc<Self> {
         Arc::new(Self {
             state: Mutex::default(),
             capacity_freed: Notify::new(),
             held_bytes_max,
-            frame_bytes_max,
             counters: OnceLock::new(),
         })
     }
@@ -66,29 +64,45 @@ impl Replies {
         self.counters.get().map(Arc::as_ref)
     }
 
-    /// Charges a request against the limit and returns its reply slot.
-    pub(crate) fn slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+    /// Charges a request against the limit and returns its reply slot. A reply whose frame would exceed
+    /// `reply_bytes_max` is replaced by an error.
+    pub(crate) fn slot(
+        self: &Arc<Self>,
+        number: u64,
+        request_bytes: usize,
+        reply_bytes_max: usize,
+    ) -> ReplySlot {
         self.state.lock().held += request_bytes + EACH_BYTES;
-        self.answering(request_bytes, move |state, answer| {
+        self.answering(request_bytes, reply_bytes_max, move |state, answer| {
             state.ready.push_back((number, answer));
         })
     }
 
     /// Like `slot`, for a service request.
-    pub(crate) fn bulk_slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+    pub(crate) fn bulk_slot(
+        self: &Arc<Self>,
+        number: u64,
+        request_bytes: usize,
+        reply_bytes_max: usize,
+    ) -> ReplySlot {
         self.state.lock().held += request_bytes + EACH_BYTES;
-        self.answering(request_bytes, move |state, answer| {
+        self.answering(request_bytes, reply_bytes_max, move |state, answer| {
             state.bulk.push_back((number, answer));
         })
     }
 
     /// Like `slot`, for a heartbeat.
-    pub(crate) fn heartbeat_slot(self: &Arc<Self>, number: u64, request_bytes: usize) -> ReplySlot {
+    pub(crate) fn heartbeat_slot(
+        self: &Arc<Self>,
+        number: u64,
+        request_bytes: usize,
+        reply_bytes_max: usize,
+    ) -> ReplySlot {
         let mut state = self.state.lock();
         state.held += request_bytes + EACH_BYTES;
         state.heartbeats_open += 1;
         drop(state);
-        self.answering(request_bytes, move |state, answer| {
+        self.answering(request_bytes, reply_bytes_max, move |state, answer| {
             state.heartbeats_open = state.heartbeats_open.saturating_sub(1);
             state.heartbeats.push((number, answer));
         })
@@ -98,11 +112,12 @@ impl Replies {
     fn answering(
         self: &Arc<Self>,
         request_bytes: usize,
+        reply_bytes_max: usize,
         queue: impl FnOnce(&mut RepliesState, WireOutcome) + Send + 'static,
     ) -> ReplySlot {
         let replies = self.clone();
         ReplySlot::new(move |answered| {
-            let answer = replies.bounded(answered);
+            let answer = Self::bounded(answered, reply_bytes_max);
             let mut state = replies.state.lock();
             state.held = state.held.saturating_sub(request_bytes) + answer.payload_bytes();
             queue(&mut state, answer);
@@ -188,11 +203,11 @@ impl Replies {
         }
     }
 
-    fn bounded(&self, answered: ReplyOutcome) -> WireOutcome {
+    fn bounded(answered: ReplyOutcome, reply_bytes_max: usize) -> WireOutcome {
         match answered {
             ReplyOutcome::Reply(reply) => {
                 let bytes = reply.payload_bytes();
-                if bytes + OVERHEAD_BYTES_MAX > self.frame_bytes_max {
+                if bytes + OVERHEAD_BYTES_MAX > reply_bytes_max {
                     WireOutcome::TooLarge(bytes)
                 } else {
                     WireOutcome::Reply(reply)
@@ -228,7 +243,7 @@ mod tests {
 
     /// Counts the requests accepted before the limit is reached, while the peer reads no replies.
     fn taken(take: impl Fn(&Arc<Replies>, u64)) -> (Arc<Replies>, u64) {
-        let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
+        let replies = Replies::new(HELD_BYTES_MAX);
         let full = (0..1 << 20).find(|number| {
             let has_capacity = replies.wait_for_capacity().now_or_never().is_some();
             if has_capacity {
@@ -241,12 +256,14 @@ mod tests {
 
     #[test]
     fn a_reply_of_raft_overtakes_queued_service_replies() {
-        let replies = Replies::new(HELD_BYTES_MAX, HELD_BYTES_MAX);
+        let replies = Replies::new(HELD_BYTES_MAX);
         for number in 0..3 {
             let large = PeerReply::of_head(vec![0; COALESCE_BYTES]);
-            replies.bulk_slot(number, 0).answer(large);
+            replies.bulk_slot(number, 0, HELD_BYTES_MAX).answer(large);
         }
-        replies.slot(3, 0).answer(PeerReply::of_head("vote"));
+        replies
+            .slot(3, 0, HELD_BYTES_MAX)
+            .answer(PeerReply::of_head("vote"));
         let mut context = Context::from_waker(Waker::noop());
         let first = replies.next(false, &mut context);
         assert!(matches!(first, NextWrite::Send(writer) if writer.messages() == 2));
@@ -259,10 +276,14 @@ mod tests {
     fn even_empty_requests_cause_backpressure_until_the_peer_reads_the_replies() {
         let ways: [fn(&Arc<Replies>, u64); 4] = [
             |replies, number| replies.no_such_group(number),
-            |replies, number| replies.slot(number, 0).answer(PeerReply::of_head("")),
-            |replies, number| drop(replies.heartbeat_slot(number, 0)),
+            |replies, number| {
+                replies
+                    .slot(number, 0, HELD_BYTES_MAX)
+                    .answer(PeerReply::of_head(""))
+            },
+            |replies, number| drop(replies.heartbeat_slot(number, 0, HELD_BYTES_MAX)),
             // The group never replies.
-            |replies, number| std::mem::forget(replies.slot(number, 0)),
+            |replies, number| std::mem::forget(replies.slot(number, 0, HELD_BYTES_MAX)),
         ];
         for (way, take) in ways.into_iter().enumerate() {
             let (replies, count) = taken(take);

@@ -2,10 +2,17 @@
 
 use std::time::Duration;
 
+use model::limits::BATCH_BYTES_LIMIT;
 use model::{BrokerId, DiskEpoch, DiskId};
 use tls::BrokerTls;
 
-use crate::MembershipStatus;
+use crate::{Hello, MembershipStatus, RequestKind};
+
+/// A frame of this size holds the largest batch that a topic can allow, and its envelope.
+const LARGE_FRAME_BYTES: usize = BATCH_BYTES_LIMIT as usize + (4 << 20);
+
+/// Every broker that reads this metadata format also reads frames of [`LARGE_FRAME_BYTES`].
+const LARGE_FRAME_METADATA_FORMAT: u32 = 15;
 
 /// This broker's identity, its seeds and its connection limits.
 #[derive(Clone, Debug)]
@@ -52,12 +59,14 @@ pub enum Seeds {
 /// Limits and timeouts of connections between brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerLimits {
-    /// Bytes of requests to one peer that are queued or unanswered; callers wait beyond it. Default 64 MiB.
+    /// Bytes of requests to one peer that are queued or unanswered; callers wait beyond it. Default 68 MiB, so that
+    /// the largest batch does not wait for long polls to end.
     pub queue_bytes_max: usize,
     /// Bytes of one group's requests to one peer that are queued or unanswered, so that one group cannot fill the
     /// queue. Default 16 MiB.
     pub group_bytes_max: usize,
-    /// The largest request or reply. Default 20 MiB: a 16 MiB batch plus overhead.
+    /// The largest request or reply. Default 20 MiB: a 16 MiB message plus overhead. A frame with a log's entries may
+    /// exceed this limit to hold the largest batch.
     pub frame_bytes_max: usize,
     /// Batching delay for heartbeats. Default 5 ms.
     pub heartbeat_gather: Duration,
@@ -79,10 +88,28 @@ pub struct PeerLimits {
     pub forget_after: Duration,
 }
 
+impl PeerLimits {
+    /// The largest frame that this broker reads.
+    pub(crate) fn incoming_bytes_max(&self) -> usize {
+        self.frame_bytes_max.max(LARGE_FRAME_BYTES)
+    }
+
+    /// The largest request of this kind, or reply to one, that may be sent to `peer`. An older broker gets no large
+    /// frame, because it would close the stream and so fail the requests of all groups.
+    pub(crate) fn outgoing_bytes_max(&self, kind: RequestKind, peer: &Hello) -> usize {
+        let has_entries = matches!(kind, RequestKind::Append | RequestKind::ReadEntries);
+        if has_entries && peer.metadata_format >= LARGE_FRAME_METADATA_FORMAT {
+            self.incoming_bytes_max()
+        } else {
+            self.frame_bytes_max
+        }
+    }
+}
+
 impl Default for PeerLimits {
     fn default() -> Self {
         Self {
-            queue_bytes_max: 64 << 20,
+            queue_bytes_max: LARGE_FRAME_BYTES,
             group_bytes_max: 16 << 20,
             frame_bytes_max: 20 << 20,
             heartbeat_gather: Duration::from_millis(5),

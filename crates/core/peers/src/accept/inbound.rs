@@ -248,10 +248,13 @@ fn deliver(
 ) {
     let kind = request.kind;
     let bytes = request.payload_bytes();
+    let reply_bytes_max = shared.settings.limits.outgoing_bytes_max(kind, hello);
     let slot = || match kind {
-        _ if kind.is_gathered() => replies.heartbeat_slot(number, bytes),
-        RequestKind::Service | RequestKind::UrgentService => replies.bulk_slot(number, bytes),
-        _ => replies.slot(number, bytes),
+        _ if kind.is_gathered() => replies.heartbeat_slot(number, bytes, reply_bytes_max),
+        RequestKind::Service | RequestKind::UrgentService => {
+            replies.bulk_slot(number, bytes, reply_bytes_max)
+        }
+        _ => replies.slot(number, bytes, reply_bytes_max),
     };
     let from = sender(shared, hello.status);
     if !shared.inboxes.deliver(from, request, slot) {

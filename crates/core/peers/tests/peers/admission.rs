@@ -271,6 +271,60 @@ pub(crate) async fn call(
     called.await
 }
 
+/// Answers `ReadEntries` with its batch, and any other request with an empty reply.
+struct Lender(Bytes);
+
+impl GroupInbox for Lender {
+    fn deliver(&self, _from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
+        let entries = match request.kind {
+            RequestKind::ReadEntries => vec![self.0.clone()],
+            _ => Vec::new(),
+        };
+        let head = Bytes::new();
+        reply.answer(PeerReply { head, entries });
+    }
+}
+
+#[tokio::test]
+async fn entries_above_the_frame_limit_are_sent_only_to_a_broker_that_reads_them() {
+    let batch = Bytes::from(vec![0; 2 << 20]);
+    for (metadata_format, is_sent) in [(14, false), (15, true)] {
+        let mut brokers = members(2);
+        for broker in &mut brokers {
+            broker.settings.metadata_format = metadata_format;
+            broker.settings.limits.frame_bytes_max = 1 << 20;
+        }
+        let first = brokers[0].start();
+        let second = brokers[1].start();
+        let lender = Arc::new(Lender(batch.clone()));
+        let _registration = second.network.register(GroupId::METADATA, lender);
+        connected(&[&first, &second]).await;
+        let append = PeerRequest {
+            group: GroupId::METADATA,
+            kind: RequestKind::Append,
+            head: Bytes::new(),
+            entries: vec![batch.clone()],
+        };
+        let appended = match first
+            .network
+            .call(ReplicaId::new(1), append, PATIENCE)
+            .await
+        {
+            Ok(replied) => replied.await,
+            Err(error) => Err(error),
+        };
+        let read = call(&first, 1, RequestKind::ReadEntries).await;
+        for outcome in [appended, read] {
+            match outcome {
+                Ok(_) => assert!(is_sent),
+                Err(PeerCallError::TooLarge { .. }) => assert!(!is_sent),
+                Err(error) => panic!("{error}"),
+            }
+        }
+        join_all([first.stop(), second.stop()]).await;
+    }
+}
+
 #[tokio::test]
 async fn a_broker_that_comes_back_under_a_new_address_is_found_by_its_own_hello() {
     let mut brokers = members(2);

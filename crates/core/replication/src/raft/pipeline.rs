@@ -28,6 +28,10 @@ use super::wire::{self, Append, Appended};
 const REQUESTS_MAX: usize = 128;
 const BYTES_MAX: usize = 8 << 20;
 
+/// A request's timeout grows by one second for every this many bytes. Otherwise a large batch would be sent over a slow
+/// link again and again.
+const BYTES_PER_SECOND_MIN: usize = 4 << 20;
+
 type PipelineResult = Result<StreamAppendResult<Types>, RPCError<Types>>;
 
 /// The stream of responses to a stream of append requests. It ends after the first response that is not a success.
@@ -181,7 +185,9 @@ where
         let (head, records) = append.encode();
         sent.bytes = head.len() + records.iter().map(bytes::Bytes::len).sum::<usize>();
         sent.at = Some(Instant::now());
-        let called = self.link.send(self.kind, head, records, self.timeout);
+        let transfer_time = Duration::from_secs((sent.bytes / BYTES_PER_SECOND_MIN) as u64);
+        let timeout = self.timeout + transfer_time;
+        let called = self.link.send(self.kind, head, records, timeout);
         self.bytes += sent.bytes;
         self.sent = last;
         if let Some(position) = &self.position {
