@@ -8,13 +8,13 @@ mod produce;
 
 use clap::{Args, Subcommand};
 
-use crate::failure::CliError;
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 
 /// Measure throughput and latency
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
-pub(crate) struct BenchCommand {
+pub struct BenchCommand {
     #[command(subcommand)]
     action: BenchAction,
 }
@@ -25,9 +25,10 @@ enum BenchAction {
     Consume(consume::BenchConsumeArgs),
 }
 
-pub(crate) async fn run(command: BenchCommand, session: &CliSession) -> Result<(), CliError> {
+/// Runs `strand bench`.
+pub fn run(command: BenchCommand, session: &CliSession) -> CommandFuture<'_> {
     match command.action {
-        BenchAction::Produce(args) => produce::run(args, session).await,
-        BenchAction::Consume(args) => consume::run(args, session).await,
+        BenchAction::Produce(args) => Box::pin(produce::run(args, session)),
+        BenchAction::Consume(args) => Box::pin(consume::run(args, session)),
     }
 }

@@ -14,9 +14,10 @@ use clap::{Args, ValueEnum};
 use model::{Offset, Timestamp};
 use readable::parse_millis;
 
-use crate::arguments::{OutputFormat, Separator, duration, separator};
 use crate::failure::CliError;
-use crate::output::notice;
+use crate::output::{OutputFormat, notice};
+use crate::parsers::{Separator, duration, separator};
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 
 use plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
@@ -40,7 +41,7 @@ In JSON, bytes that are not UTF-8 appear as base64 in key_base64 and value_base6
 /// Read records
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct ConsumeArgs {
+pub struct ConsumeArgs {
     /// The topic
     topic: String,
     /// Read as a member of this consumer group
@@ -107,7 +108,12 @@ impl ConsumeArgs {
     }
 }
 
-pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), CliError> {
+/// Runs `strand consume`.
+pub fn run(args: ConsumeArgs, session: &CliSession) -> CommandFuture<'_> {
+    Box::pin(consume(args, session))
+}
+
+async fn consume(args: ConsumeArgs, session: &CliSession) -> Result<(), CliError> {
     let mut client = session
         .client
         .in_rack(args.rack.as_deref().unwrap_or_default());

@@ -1,5 +1,7 @@
 //! `strand log dump`: prints and verifies a segment or settled file.
 
+mod row;
+
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -7,11 +9,10 @@ use clap::Args;
 use model::FilePosition;
 use segment_log::DumpError;
 
-use crate::arguments::OutputFormat;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
+use crate::output::{OutputFormat, write_json, write_line};
 
-use super::row::{DumpRow, HEADINGS};
+use row::{DumpRow, HEADINGS};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -23,12 +24,13 @@ If the file is damaged, reports the byte position and exits with code 7.";
 /// Print the batches of a segment or settled file, and verify them
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct DumpArgs {
+pub struct DumpArgs {
     /// The segment file, or a compacted topic's settled file
     file: PathBuf,
 }
 
-pub(crate) fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), CliError> {
+/// Runs `strand log dump`.
+pub fn run(args: &DumpArgs, format: OutputFormat) -> Result<(), CliError> {
     let batches = segment_log::dump(&args.file).map_err(|error| failure(&error))?;
     if format == OutputFormat::Table {
         write_line(HEADINGS)?;

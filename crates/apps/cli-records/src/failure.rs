@@ -10,23 +10,30 @@ use readable::{visible_json, visible_lines};
 use serde::Serialize;
 use strandline_client::Operation;
 
-use crate::arguments::OutputFormat;
+use crate::output::OutputFormat;
 
 /// The exit codes that `strand --help` lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ExitKind {
+pub enum ExitKind {
+    /// Any other failure.
     Failed = 1,
+    /// The command line is invalid.
     Usage = 2,
+    /// A topic, partition, queue or file does not exist.
     NotFound = 3,
+    /// The input or the credentials were refused, or a right is missing.
     Refused = 4,
+    /// No broker answered in time. The outcome of a write may be unknown.
     Unavailable = 5,
+    /// There is no space, or a limit is exceeded.
     OverLimit = 6,
+    /// The data directory is locked, foreign, newer or damaged.
     DataUnusable = 7,
 }
 
 /// Why a command failed.
 #[derive(Debug)]
-pub(crate) struct CliError {
+pub struct CliError {
     exit: ExitKind,
     reason: String,
     message: String,
@@ -45,11 +52,7 @@ struct CliErrorJson<'a> {
 
 impl CliError {
     /// A failure with a reason for programs and a message for people.
-    pub(crate) fn new(
-        exit: ExitKind,
-        reason: impl Into<String>,
-        message: impl Into<String>,
-    ) -> Self {
+    pub fn new(exit: ExitKind, reason: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             exit,
             reason: reason.into(),
@@ -59,18 +62,18 @@ impl CliError {
     }
 
     /// An invalid command line.
-    pub(crate) fn usage(message: impl Into<String>) -> Self {
+    pub fn usage(message: impl Into<String>) -> Self {
         Self::new(ExitKind::Usage, "USAGE", message)
     }
 
     /// A failure with the exit code 1.
-    pub(crate) fn failed(reason: &str, message: impl Into<String>) -> Self {
+    pub fn failed(reason: &str, message: impl Into<String>) -> Self {
         Self::new(ExitKind::Failed, reason, message)
     }
 
     /// Adds a metadata entry.
     #[must_use]
-    pub(crate) fn with(mut self, name: &str, value: impl ToString) -> Self {
+    pub fn with(mut self, name: &str, value: impl ToString) -> Self {
         self.facts.insert(name.to_owned(), value.to_string());
         self
     }
@@ -84,7 +87,7 @@ impl CliError {
 
     /// Appends to the message.
     #[must_use]
-    pub(crate) fn followed_by(mut self, words: &str) -> Self {
+    pub fn followed_by(mut self, words: &str) -> Self {
         self.message = format!("{}; {words}", self.message);
         self
     }
@@ -92,7 +95,7 @@ impl CliError {
     /// Makes a refusal to describe a topic name `operation` instead. A command looks its topic up first, but the user
     /// should ask for the right that the whole command needs, which implies Describe.
     #[must_use]
-    pub(crate) fn needing(mut self, operation: Operation) -> Self {
+    pub fn needing(mut self, operation: Operation) -> Self {
         const LOOKUP: &str = " describe topic ";
         let is_missing_grant = |remedy: &String| {
             remedy.starts_with("strand security allow ") && remedy.contains(LOOKUP)
@@ -106,20 +109,23 @@ impl CliError {
         self
     }
 
-    pub(crate) fn exit(&self) -> ExitKind {
+    /// The kind of failure, which is the exit code.
+    pub fn exit(&self) -> ExitKind {
         self.exit
     }
 
-    pub(crate) fn reason(&self) -> &str {
+    /// The reason for programs, such as `TIMED_OUT`.
+    pub fn reason(&self) -> &str {
         &self.reason
     }
 
-    pub(crate) fn message(&self) -> &str {
+    /// The message for people.
+    pub fn message(&self) -> &str {
         &self.message
     }
 
     /// Writes the failure to stderr and returns the exit code.
-    pub(crate) fn report(&self, format: OutputFormat) -> ExitCode {
+    pub fn report(&self, format: OutputFormat) -> ExitCode {
         let line = match format {
             OutputFormat::Table => format!("error: {}", visible_lines(&self.message)),
             OutputFormat::Json => serde_json::to_string(&CliErrorJson {

@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind, Write};
 
+use clap::ValueEnum;
 use comfy_table::{ContentArrangement, Table, presets};
 use model::BrokerId;
 use readable::{visible, visible_json, visible_lines};
@@ -9,7 +10,17 @@ use serde::Serialize;
 
 use crate::failure::CliError;
 
-pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), CliError> {
+/// The format of results and errors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum OutputFormat {
+    /// Human-readable text
+    Table,
+    /// One JSON value, or one per line
+    Json,
+}
+
+/// Writes the bytes unchanged, and flushes them.
+pub fn write_bytes(bytes: &[u8]) -> Result<(), CliError> {
     let mut stdout = io::stdout().lock();
     checked_write(stdout.write_all(bytes).and_then(|()| stdout.flush()))
 }
@@ -26,24 +37,24 @@ pub(crate) fn checked_write(written: io::Result<()>) -> Result<(), CliError> {
 }
 
 /// Escapes deceptive characters, except line feeds: pass a name through [`escaped`] first.
-pub(crate) fn write_line(line: &str) -> Result<(), CliError> {
+pub fn write_line(line: &str) -> Result<(), CliError> {
     write_bytes(format!("{}\n", visible_lines(line)).as_bytes())
 }
 
 /// Writes a JSON value on a line of its own.
-pub(crate) fn write_json(value: &impl Serialize) -> Result<(), CliError> {
+pub fn write_json(value: &impl Serialize) -> Result<(), CliError> {
     let line = serde_json::to_string(value)
         .map_err(|error| CliError::failed("OUTPUT", format!("cannot write JSON: {error}")))?;
     write_line(&visible_json(&line))
 }
 
 /// Writes each value on a line of its own.
-pub(crate) fn write_json_lines(values: impl IntoIterator<Item: Serialize>) -> Result<(), CliError> {
+pub fn write_json_lines(values: impl IntoIterator<Item: Serialize>) -> Result<(), CliError> {
     values.into_iter().try_for_each(|value| write_json(&value))
 }
 
 /// Writes rows under headings, in columns as wide as they need to be. Each cell is [`escaped`].
-pub(crate) fn write_table<const COLUMNS: usize>(
+pub fn write_table<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
 ) -> Result<(), CliError> {
@@ -51,7 +62,7 @@ pub(crate) fn write_table<const COLUMNS: usize>(
 }
 
 /// The text of [`write_table`], without a final line feed.
-pub(crate) fn table_text<const COLUMNS: usize>(
+pub fn table_text<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
 ) -> String {
@@ -75,29 +86,30 @@ pub(crate) fn table_text<const COLUMNS: usize>(
 }
 
 /// A number with its noun: `1 message`, `2 messages`.
-pub(crate) fn quantity(number: u64, noun: &str) -> String {
+pub fn quantity(number: u64, noun: &str) -> String {
     match number {
         1 => format!("1 {noun}"),
         _ => format!("{number} {noun}s"),
     }
 }
 
-pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
+/// The value, or `-` if there is none.
+pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// `1,2,3`
-pub(crate) fn broker_list(brokers: &[BrokerId]) -> String {
+pub fn broker_list(brokers: &[BrokerId]) -> String {
     Vec::from_iter(brokers.iter().map(BrokerId::to_string)).join(",")
 }
 
 /// Text that others wrote, with the characters escaped that would deceive a terminal's reader.
-pub(crate) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     visible(text).into_owned()
 }
 
 /// Writes a line to stderr, for people.
-pub(crate) fn notice(line: &str) {
+pub fn notice(line: &str) {
     // A write error on stderr cannot be reported.
     let _ = writeln!(io::stderr(), "{}", visible_lines(line));
 }

@@ -1,13 +1,13 @@
 //! `strand produce`: writes lines as records.
 
 mod batches;
-pub(crate) mod input;
+pub mod input;
 pub(crate) mod lines;
 mod placement;
 mod record;
 mod schema;
 mod tally;
-pub(crate) mod text;
+pub mod text;
 mod writer;
 
 use std::num::NonZeroU32;
@@ -32,13 +32,14 @@ use tally::Tally;
 use text::TextArgs;
 use writer::{BatchLimits, LineProducer};
 
-use crate::arguments::{
-    KeyValueArg, Separator, assignment, byte_count, duration, separator, topic_name,
-};
 use crate::failure::CliError;
 use crate::output;
+use crate::parsers::{
+    KeyValueArg, Separator, assignment, byte_count, duration, separator, topic_name,
+};
 use crate::progress;
 use crate::retry::retry_transient;
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -62,7 +63,7 @@ Fails unless every record was acknowledged, and then names the first line that w
 /// Write records, one per line
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct ProduceArgs {
+pub struct ProduceArgs {
     /// The topic; created if missing, unless the broker forbids it
     topic: String,
     /// The input file [default: stdin]
@@ -137,7 +138,12 @@ enum AcksChoice {
 /// Maximum bytes that a message needs in addition to its batch.
 const MESSAGE_OVERHEAD_BYTES: u64 = 1024;
 
-pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), CliError> {
+/// Runs `strand produce`.
+pub fn run(args: ProduceArgs, session: &CliSession) -> CommandFuture<'_> {
+    Box::pin(produce(args, session))
+}
+
+async fn produce(args: ProduceArgs, session: &CliSession) -> Result<(), CliError> {
     let name = topic_name(&args.topic)?;
     if args.expect_offset.is_some() && args.acks == AcksChoice::None {
         let message =

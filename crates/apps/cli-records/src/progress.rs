@@ -35,7 +35,7 @@ pub(crate) fn records(number: Option<u64>) -> ProgressBar {
 }
 
 /// A bar whose unit is labelled `what`.
-pub(crate) fn counting(number: u64, what: &str) -> ProgressBar {
+pub fn counting(number: u64, what: &str) -> ProgressBar {
     bar(
         ProgressBar::new(number),
         &format!("{{wide_bar}} {{human_pos}}/{{human_len}} {what} {{elapsed}} {{msg}}"),

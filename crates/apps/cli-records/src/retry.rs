@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::pin::pin;
 use std::time::Duration;
 
+use boxed::boxed;
 use strandline_client::{CallError, Trouble};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -67,10 +68,7 @@ pub(crate) async fn retry_transient<T, E: Into<CliError>>(
 }
 
 /// Retries for `retry_for` from the first failure, without a notice: for long polls, and for many calls at once.
-pub(crate) async fn retry_quietly<T, F>(
-    retry_for: Duration,
-    ask: impl Fn() -> F,
-) -> Result<T, CallError>
+pub async fn retry_quietly<T, F>(retry_for: Duration, ask: impl Fn() -> F) -> Result<T, CallError>
 where
     F: Future<Output = Result<T, CallError>>,
 {
@@ -119,7 +117,8 @@ pub(crate) async fn report_retries(
 }
 
 /// Reports why the client is retrying calls, unless that was the last report too.
-pub(crate) async fn report_refusals(mut retried: watch::Receiver<Option<CallError>>) {
+#[boxed]
+pub async fn report_refusals(mut retried: watch::Receiver<Option<CallError>>) {
     let mut last = None;
     while retried.changed().await.is_ok() {
         let next = retried

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
+use boxed::boxed;
 use model::spelling::closest;
 use serde_json::Value;
 use strandline_client::{Admin, Client, Profile};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::arguments::OutputFormat;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json, write_line};
-use crate::waiting::answered;
+use crate::failure::CliError;
+use crate::output::{OutputFormat, notice, write_json, write_line};
 
 /// How long an address may take to accept a connection before the next one is tried.
 const CONNECT_WAIT: Duration = Duration::from_millis(300);
@@ -19,17 +18,21 @@ const CONNECT_WAIT: Duration = Duration::from_millis(300);
 /// Timeout of broker discovery.
 const BROKERS_WAIT: Duration = Duration::from_secs(2);
 
+/// What a command needs to call the brokers and print its results.
 #[derive(Debug)]
-pub(crate) struct CliSession {
-    pub(crate) client: Client,
+pub struct CliSession {
+    /// The client, which connects at its first call.
+    pub client: Client,
     /// The addresses and credentials in use.
-    pub(crate) profile: Profile,
-    pub(crate) format: OutputFormat,
+    pub profile: Profile,
+    /// The format that the user asked for.
+    pub format: OutputFormat,
 }
 
 impl CliSession {
     /// Creates a client that starts with the first reachable address of the profile. Sends no request yet.
-    pub(crate) async fn open(mut profile: Profile, format: OutputFormat) -> Result<Self, CliError> {
+    #[boxed]
+    pub async fn open(mut profile: Profile, format: OutputFormat) -> Result<Self, CliError> {
         warn_of_near_misses();
         let first = answering(&profile.server).await;
         profile.server.rotate_left(first);
@@ -42,31 +45,23 @@ impl CliSession {
     }
 
     /// Discovers the other brokers for failover. If that fails, the client keeps the given addresses.
-    pub(crate) async fn discover_brokers(&self) {
+    #[boxed]
+    pub async fn discover_brokers(&self) {
         let _ = timeout(BROKERS_WAIT, self.client.learn_brokers()).await;
     }
 
-    /// Fails if the cluster has no such broker, which as a filter would select nothing.
-    pub(crate) async fn require_broker(&self, id: u32) -> Result<(), CliError> {
-        let brokers = answered(self.admin().list_brokers()).await?;
-        if brokers.iter().any(|broker| broker.id.get() == id) {
-            return Ok(());
-        }
-        let message =
-            format!("the cluster has no broker {id}; `strand cluster brokers` lists them");
-        Err(CliError::new(ExitKind::NotFound, "UNKNOWN_BROKER", message).with("broker", id))
-    }
-
-    pub(crate) fn admin(&self) -> Admin {
+    /// The client's calls for administration.
+    pub fn admin(&self) -> Admin {
         self.client.admin()
     }
 
-    pub(crate) fn json(&self) -> bool {
+    /// Whether the user asked for JSON.
+    pub fn json(&self) -> bool {
         self.format == OutputFormat::Json
     }
 
     /// Writes a result in the format asked for.
-    pub(crate) fn write(&self, json: &Value, line: &str) -> Result<(), CliError> {
+    pub fn write(&self, json: &Value, line: &str) -> Result<(), CliError> {
         match self.json() {
             true => write_json(json),
             false => write_line(line),

@@ -1,9 +1,11 @@
 //! The signals that end a long-running command.
 
+use boxed::boxed;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Completes at Ctrl-C or SIGTERM.
-pub(crate) async fn interrupted() {
+#[boxed]
+pub async fn interrupted() {
     let terminated = async {
         match signal(SignalKind::terminate()) {
             Ok(mut signal) => drop(signal.recv().await),

@@ -1,13 +1,12 @@
 //! AMQP's tables as `K=V` on the command line.
 
+use cli_records::failure::CliError;
+use cli_records::output::escaped;
+use cli_records::parsers::KeyValueArg;
 pub(crate) use definitions::table::to_json;
 use definitions::table::{value_from_json, value_to_json};
 use serde_json::Value;
 use strandline_client::{AmqpTable, AmqpValue};
-
-use crate::arguments::KeyValueArg;
-use crate::failure::CliError;
-use crate::output::escaped;
 
 /// A value that is valid JSON has that type, and any other is text.
 pub(crate) fn from_pairs(pairs: Vec<KeyValueArg>) -> AmqpTable {
@@ -46,8 +45,9 @@ pub(crate) fn to_text(table: &AmqpTable) -> String {
 
 #[cfg(test)]
 mod tests {
+    use cli_records::parsers::assignment;
+
     use super::*;
-    use crate::arguments::assignment;
 
     #[test]
     fn a_pair_has_the_type_that_it_looks_like_and_prints_as_it_was_typed() {

@@ -9,20 +9,17 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{OutputFormat, notice};
+use cli_records::{bench, consume, produce};
 
-pub(crate) use global::{GlobalArgs, OutputFormat};
-pub(crate) use model::vocabulary::size as byte_count;
-pub(crate) use parsers::{
-    KeyValueArg, Separator, assignment, broker, brokers, distinct_keys, duration, one_of,
-    separator, topic_name,
-};
+pub(crate) use global::GlobalArgs;
+pub(crate) use parsers::{broker, brokers, distinct_keys, one_of};
 
 use crate::commands::{
-    bench, broker, cluster, completions, consume, dev, exchange, group, log, manual, produce,
-    queue, schema, security, topic, transaction, transform,
+    broker, cluster, completions, dev, exchange, group, log, manual, queue, schema, security,
+    topic, transaction, transform,
 };
-use crate::failure::CliError;
-use crate::output::notice;
 
 const AFTER_HELP: &str = "\
 Examples:

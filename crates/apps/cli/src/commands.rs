@@ -1,17 +1,14 @@
 //! One module per command, with its arguments, help and implementation.
 
-pub(crate) mod bench;
 pub(crate) mod broker;
 pub(crate) mod cluster;
 pub(crate) mod completions;
-pub(crate) mod consume;
 mod deletion;
 pub(crate) mod dev;
 pub(crate) mod exchange;
 pub(crate) mod group;
 pub(crate) mod log;
 pub(crate) mod manual;
-pub(crate) mod produce;
 pub(crate) mod queue;
 pub(crate) mod schema;
 pub(crate) mod security;
@@ -19,13 +16,13 @@ pub(crate) mod topic;
 pub(crate) mod transaction;
 pub(crate) mod transform;
 
+use cli_records::failure::CliError;
+use cli_records::retry::report_refusals;
+use cli_records::session::CliSession;
+use cli_records::{bench, consume, produce, runtime};
 use strandline_client::Operation;
-use tokio::runtime::Builder;
 
 use crate::arguments::{Cli, CliCommand, GlobalArgs};
-use crate::failure::CliError;
-use crate::retry::report_refusals;
-use crate::session::CliSession;
 use crate::target::{self, AdminSocketUse};
 
 pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
@@ -45,7 +42,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
     }
 }
 
-/// Runs a command that talks to a broker, on a single-threaded runtime to avoid handoffs between threads.
+/// Runs a command that talks to a broker.
 fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError> {
     let socket_use = match &command {
         CliCommand::Security(_) => AdminSocketUse::AfterDefaultProfile,
@@ -53,11 +50,7 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
         _ => AdminSocketUse::Never,
     };
     let profile = target::choose(global, socket_use)?;
-    let runtime = Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| CliError::failed("NO_RUNTIME", format!("cannot start: {error}")))?;
-    let outcome = runtime.block_on(async {
+    runtime::block_on(Box::pin(async {
         let session = CliSession::open(profile, global.format()).await?;
         // These report their retries themselves, and a script may read all of stderr as one JSON error.
         if !matches!(command, CliCommand::Produce(_) | CliCommand::Consume(_)) && !session.json() {
@@ -85,8 +78,5 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
             | CliCommand::Manual(_)
             | CliCommand::Log(_) => Ok(()),
         }
-    });
-    // A thread blocked on stdin must not delay the exit.
-    runtime.shutdown_background();
-    outcome
+    }))
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use crate::failure::CliError;
+use cli_records::failure::CliError;
 
 /// Asks on a terminal, unless `--yes` was given. Any other answer than yes fails with the message `otherwise`.
 pub(crate) fn require_confirmation(

@@ -1,24 +1,17 @@
 //! `strand`: the broker and its command-line tools in one program.
 //!
-//! `arguments` defines the command line, `commands` has one module per command, and `output` and `failure`
-//! print results and errors.
+//! `arguments` defines the command line, and `commands` has one module per command. A release build does not optimise this
+//! crate, so the commands that move records in bulk are in `cli_records`, with the code that prints results and errors.
 
 mod amqp_table;
 mod arguments;
 mod commands;
 mod confirm;
-mod failure;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod name_lookup;
-mod output;
-mod progress;
 mod queue_rights;
-mod retry;
-mod session;
-mod signals;
 mod stats;
 mod target;
-mod timer;
 mod waiting;
 
 use std::process::ExitCode;

@@ -1,10 +1,9 @@
 //! Formats the brokers' samples. An unknown value is `?` in a table and `null` in JSON.
 
+use cli_records::output::notice;
 use readable::{byte_rate, count, missing_by_cause, moment, rate, size};
 use serde_json::{Value, json};
 use strandline_client::{SummaryCoverage, SummaryList, SummaryRates, Timestamp};
-
-use crate::output::notice;
 
 pub(crate) fn known<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
     value.map_or_else(|| "?".to_owned(), format)

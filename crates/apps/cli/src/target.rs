@@ -5,11 +5,11 @@ use std::io::ErrorKind;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 
+use cli_records::failure::CliError;
+use cli_records::output::notice;
 use strandline_client::{DEFAULT_SERVER, Profile};
 
 use crate::arguments::GlobalArgs;
-use crate::failure::CliError;
-use crate::output::notice;
 
 /// The admin socket of a broker that runs under `deploy/systemd/strand.service`.
 const SERVICE_SOCKET: &str = "/var/lib/strandline/admin.sock";

@@ -6,16 +6,15 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, write_json};
+use cli_records::parsers::duration;
+use cli_records::progress;
+use cli_records::session::CliSession;
 use indicatif::ProgressBar;
 use serde::Serialize;
 use strandline_client::CallError;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-
-use crate::arguments::duration;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json};
-use crate::progress;
-use crate::session::CliSession;
 
 /// Interval between progress polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep_until};
 use super::latency::BenchResult;
 use super::pace::Quota;
 
-use crate::arguments::duration;
-use crate::commands::consume::plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
+use crate::consume::plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
 use crate::failure::CliError;
+use crate::parsers::duration;
 use crate::progress;
 use crate::session::CliSession;
 

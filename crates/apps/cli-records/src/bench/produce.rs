@@ -19,10 +19,10 @@ use super::latency::BenchResult;
 use super::load::BatchShape;
 use super::pace::{Quota, SendSchedule};
 
-use crate::arguments::{byte_count, duration, topic_name};
-use crate::commands::produce::Compression;
 use crate::failure::CliError;
 use crate::output::notice;
+use crate::parsers::{byte_count, duration, topic_name};
+use crate::produce::Compression;
 use crate::progress;
 use crate::session::CliSession;
 use crate::timer::reached;

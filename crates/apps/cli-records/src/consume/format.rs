@@ -9,7 +9,7 @@ use serde::Serialize;
 use strandline_client::RecordOutcome;
 
 use super::RecordFormat;
-use crate::arguments::Separator;
+use crate::parsers::Separator;
 
 /// A record as JSON. The names are part of the command line's contract.
 #[derive(Serialize)]

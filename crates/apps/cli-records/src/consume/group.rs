@@ -19,9 +19,9 @@ use super::format::put_record;
 use super::plan::ReadableEnds;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
-use crate::arguments::topic_name;
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, quantity};
+use crate::parsers::topic_name;
 use crate::retry::{report_retries, retry_transient};
 use crate::session::CliSession;
 use crate::signals::interrupted;
@@ -74,7 +74,7 @@ pub(super) async fn run(
         ends: ends.filter(|_| args.until_end),
         args,
         format,
-        stop: interrupted().boxed().shared(),
+        stop: interrupted().shared(),
     };
     let outcome = tokio::select! {
         outcome = copy.run(&mut consumer, &sink) => outcome,

@@ -6,9 +6,9 @@ use std::time::Duration;
 use model::{Offset, PartitionIndex, Timestamp};
 use strandline_client::{CallError, OffsetPosition, OffsetsError, TopicPartition};
 
-use crate::arguments::topic_name;
 use crate::failure::CliError;
 use crate::output::{notice, quantity};
+use crate::parsers::topic_name;
 use crate::retry::retry_transient;
 use crate::session::CliSession;
 

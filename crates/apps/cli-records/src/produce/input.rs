@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Read};
 use std::path::Path;
 
+use boxed::boxed;
 use bytes::Bytes;
 use model::text::{decode, decoding};
 use tokio::sync::mpsc;
@@ -16,8 +17,9 @@ const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_AHEAD: usize = 2;
 const SMALL_BYTES_MAX: usize = 1 << 20;
 
+/// Receives the chunks that its thread reads.
 #[derive(Debug)]
-pub(crate) struct InputReader {
+pub struct InputReader {
     chunks: mpsc::Receiver<io::Result<Bytes>>,
     /// The input's size in bytes, if known.
     pub(crate) length: Option<u64>,
@@ -27,7 +29,7 @@ pub(crate) struct InputReader {
 
 impl InputReader {
     /// Starts reading `file`, or stdin.
-    pub(crate) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
+    pub fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
         let Some(path) = file else {
             let stdin = io::stdin();
             let is_typed = stdin.is_terminal();
@@ -76,22 +78,33 @@ impl InputReader {
     pub(crate) async fn next(&mut self) -> Option<io::Result<Bytes>> {
         self.chunks.recv().await
     }
+
+    /// Reads until the input ends, or until the result has more than `bytes_max` bytes.
+    #[boxed]
+    pub async fn read_up_to(&mut self, bytes_max: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        while bytes.len() <= bytes_max
+            && let Some(chunk) = self.next().await
+        {
+            bytes.extend_from_slice(&chunk?);
+        }
+        Ok(bytes)
+    }
 }
 
 /// A small file, or stdin for `-`. Text gives the same bytes whatever its encoding and line ends, and other content is
 /// unchanged. Fails if the file is empty.
-pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
+#[boxed]
+pub async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
     let file = Some(path).filter(|it| *it != "-");
     let mut input = InputReader::open(file, TextArgs::default())?;
-    let mut bytes = Vec::new();
-    while let Some(chunk) = input.next().await {
-        bytes.extend(chunk.map_err(|error| unusable(path, &error.to_string()))?);
-        if bytes.len() > SMALL_BYTES_MAX {
-            return Err(unusable(
-                path,
-                &format!("it has more than {} MiB", SMALL_BYTES_MAX >> 20),
-            ));
-        }
+    let read = input.read_up_to(SMALL_BYTES_MAX).await;
+    let bytes = read.map_err(|error| unusable(path, &error.to_string()))?;
+    if bytes.len() > SMALL_BYTES_MAX {
+        return Err(unusable(
+            path,
+            &format!("it has more than {} MiB", SMALL_BYTES_MAX >> 20),
+        ));
     }
     match str::from_utf8(&bytes) {
         Ok("") => Err(unusable(path, "it is empty")),
@@ -102,7 +115,8 @@ pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
 }
 
 /// Like [`read_all_of`], for a file that must be text.
-pub(crate) async fn read_text(path: &Path) -> Result<String, CliError> {
+#[boxed]
+pub async fn read_text(path: &Path) -> Result<String, CliError> {
     decode(&read_all_of(path).await?).map_err(|error| unusable(path, &error.to_string()))
 }
 

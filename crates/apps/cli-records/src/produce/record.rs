@@ -4,7 +4,7 @@ use bytes::Bytes;
 use model::batch::{BatchBuilder, Record, RecordHeader};
 use model::{Offset, Timestamp};
 
-use crate::arguments::{KeyValueArg, Separator};
+use crate::parsers::{KeyValueArg, Separator};
 
 /// Maximum encoding overhead of a record.
 const OVERHEAD_BYTES: usize = 40;

@@ -4,12 +4,13 @@ use clap::Args;
 
 /// By default, input is read as editors save it: see [`model::text`]. Lines end at `\n` or `\r\n`.
 #[derive(Clone, Copy, Debug, Default, Args)]
-pub(crate) struct TextArgs {
+pub struct TextArgs {
     /// Keep the input's bytes: a byte order mark is data, and so is every \r
     #[arg(long)]
     pub(super) raw: bool,
 }
 
 impl TextArgs {
-    pub(crate) const RAW: Self = Self { raw: true };
+    /// As with `--raw`.
+    pub const RAW: Self = Self { raw: true };
 }

@@ -2,13 +2,26 @@
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use strandline_client::{AmqpEnvelope, QueueMessage};
+use strandline_client::{AmqpEnvelope, AmqpTable, QueueMessage};
 
-use crate::amqp_table;
-use crate::commands::consume::format::ContentsJson;
+use crate::consume::format::ContentsJson;
+use crate::failure::CliError;
+use crate::output::write_json;
 
 /// How much of a body a table shows.
 const PREVIEW_BYTES: usize = 200;
+
+/// Converts AMQP headers to JSON. The caller passes the function of `definitions`, which this crate must not depend on.
+pub type HeadersToJson = fn(&AmqpTable) -> Value;
+
+/// Writes a message as a line of JSON. `state` is an object with the command's own fields.
+pub fn write_message_json(
+    message: &QueueMessage,
+    state: Value,
+    headers_to_json: HeadersToJson,
+) -> Result<(), CliError> {
+    write_json(&QueueMessageJson::of(message, state, headers_to_json))
+}
 
 #[derive(Serialize)]
 pub(super) struct QueueMessageJson<'a> {
@@ -24,7 +37,11 @@ pub(super) struct QueueMessageJson<'a> {
 
 impl<'a> QueueMessageJson<'a> {
     /// `state` is an object with the fields of the lease or the death.
-    pub(super) fn of(message: &'a QueueMessage, state: Value) -> Self {
+    pub(super) fn of(
+        message: &'a QueueMessage,
+        state: Value,
+        headers_to_json: HeadersToJson,
+    ) -> Self {
         Self {
             id: &message.id,
             state,
@@ -34,17 +51,20 @@ impl<'a> QueueMessageJson<'a> {
                 message.value.as_ref(),
                 &message.headers,
             ),
-            amqp: message.amqp.as_ref().map(envelope_json),
+            amqp: message
+                .amqp
+                .as_ref()
+                .map(|envelope| envelope_json(envelope, headers_to_json)),
         }
     }
 }
 
-fn envelope_json(envelope: &AmqpEnvelope) -> Value {
+fn envelope_json(envelope: &AmqpEnvelope, headers_to_json: HeadersToJson) -> Value {
     let properties = &envelope.properties;
     let mut shown = json!({
         "exchange": envelope.exchange,
         "routing_key": envelope.routing_key,
-        "headers": amqp_table::to_json(&properties.headers),
+        "headers": headers_to_json(&properties.headers),
         "content_type": properties.content_type,
         "content_encoding": properties.content_encoding,
         "delivery_mode": properties.delivery_mode,
@@ -69,7 +89,7 @@ pub(super) fn body(message: &QueueMessage) -> &[u8] {
 }
 
 /// The start of a body, for a table.
-pub(super) fn preview(message: &QueueMessage) -> String {
+pub fn preview(message: &QueueMessage) -> String {
     let body = body(message);
     let shown = String::from_utf8_lossy(body.get(..PREVIEW_BYTES).unwrap_or(body));
     match body.len() > PREVIEW_BYTES {

@@ -9,12 +9,13 @@ use readable::millis_of;
 use serde_json::json;
 use strandline_client::{Admin, LeasedMessage, TakeOptions, WorkQueue};
 
-use super::message::{QueueMessageJson, body, preview};
-use crate::arguments::duration;
-use crate::commands::consume::sink::Sink;
+use super::message::{HeadersToJson, QueueMessageJson, body, preview};
+use crate::consume::sink::Sink;
 use crate::failure::CliError;
 use crate::output::{notice, table_text};
+use crate::parsers::duration;
 use crate::retry::retry_quietly;
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 use crate::signals::interrupted;
 
@@ -38,7 +39,7 @@ const FOLLOW_WAIT: Duration = Duration::from_secs(10);
 /// Lease messages and print them
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct ReceiveMessagesArgs {
+pub struct ReceiveMessagesArgs {
     /// The queue
     queue: String,
     /// At most this many messages [default: 1, or no limit with --follow]
@@ -66,16 +67,27 @@ enum LeasedFormat {
     Table,
     Lines,
     Bodies,
-    Json,
+    Json(HeadersToJson),
 }
 
-pub(super) async fn run(
+/// Runs `strand queue receive`.
+pub fn run<'a>(
     args: ReceiveMessagesArgs,
+    headers_to_json: HeadersToJson,
+    admin: &'a Admin,
+    session: &'a CliSession,
+) -> CommandFuture<'a> {
+    Box::pin(receive(args, headers_to_json, admin, session))
+}
+
+async fn receive(
+    args: ReceiveMessagesArgs,
+    headers_to_json: HeadersToJson,
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
     let format = if session.json() {
-        LeasedFormat::Json
+        LeasedFormat::Json(headers_to_json)
     } else if args.ack {
         LeasedFormat::Bodies
     } else if io::stdout().is_terminal() && !args.follow {
@@ -169,15 +181,19 @@ async fn acknowledge(queue: &WorkQueue, leases: &[String]) -> Result<(), CliErro
 
 /// Returns the output, and where its last message starts.
 fn render(messages: &[LeasedMessage], format: LeasedFormat) -> (Vec<u8>, usize) {
-    let put: fn(&mut Vec<u8>, &LeasedMessage) = match format {
+    let put: &dyn Fn(&mut Vec<u8>, &LeasedMessage) = match format {
         LeasedFormat::Table => {
             let headings = ["LEASE", "ENDS IN", "ID", "ATTEMPT", "MESSAGE"];
             let table = table_text(headings, messages.iter().map(row));
             return (format!("{table}\n").into_bytes(), 0);
         }
-        LeasedFormat::Lines => put_line,
-        LeasedFormat::Bodies => |out, leased| out.extend_from_slice(body(&leased.message)),
-        LeasedFormat::Json => put_json,
+        LeasedFormat::Lines => &put_line,
+        LeasedFormat::Bodies => &|out: &mut Vec<u8>, leased: &LeasedMessage| {
+            out.extend_from_slice(body(&leased.message))
+        },
+        LeasedFormat::Json(headers_to_json) => {
+            &move |out: &mut Vec<u8>, leased: &LeasedMessage| put_json(out, leased, headers_to_json)
+        }
     };
     let (mut out, mut last) = (Vec::new(), 0);
     for leased in messages {
@@ -211,7 +227,7 @@ fn put_line(out: &mut Vec<u8>, leased: &LeasedMessage) {
     }
 }
 
-fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage) {
+fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage, headers_to_json: HeadersToJson) {
     let state = json!({
         "lease": leased.lease,
         "lease_left_ms": millis_of(leased.lease_left),
@@ -219,6 +235,10 @@ fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage) {
         "redelivered": leased.is_redelivered,
     });
     // Writing text and numbers to memory cannot fail.
-    let json = serde_json::to_string(&QueueMessageJson::of(&leased.message, state));
+    let json = serde_json::to_string(&QueueMessageJson::of(
+        &leased.message,
+        state,
+        headers_to_json,
+    ));
     out.extend_from_slice(readable::visible_json(&json.unwrap_or_default()).as_bytes());
 }

@@ -8,9 +8,10 @@ use serde_json::json;
 use strandline_client::{Admin, OutgoingMessage, RecordHeader};
 
 use super::source::{BodiesArgs, StoredCount};
-use crate::arguments::{KeyValueArg, assignment, duration};
 use crate::failure::{CliError, ExitKind};
 use crate::output::quantity;
+use crate::parsers::{KeyValueArg, assignment, duration};
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -27,7 +28,7 @@ Fails unless a quorum has stored every message, and then names the first one tha
 /// Add messages to a queue
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct SendMessagesArgs {
+pub struct SendMessagesArgs {
     /// The queue
     queue: String,
     #[command(flatten)]
@@ -49,11 +50,16 @@ pub(super) struct SendMessagesArgs {
     ttl: Option<Duration>,
 }
 
-pub(super) async fn run(
+/// Runs `strand queue send`.
+pub fn run<'a>(
     args: SendMessagesArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
+    admin: &'a Admin,
+    session: &'a CliSession,
+) -> CommandFuture<'a> {
+    Box::pin(send(args, admin, session))
+}
+
+async fn send(args: SendMessagesArgs, admin: &Admin, session: &CliSession) -> Result<(), CliError> {
     if args.priority > 0 {
         require_priorities(admin, &args.queue).await?;
     }

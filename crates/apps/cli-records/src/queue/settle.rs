@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 use strandline_client::{Admin, CallError, QueueOutcomes, WorkQueue};
 
 use super::source::LineBatches;
-use crate::arguments::duration;
-use crate::commands::produce::text::TextArgs;
 use crate::failure::CliError;
 use crate::output::{notice, quantity, write_json, write_line};
+use crate::parsers::duration;
+use crate::produce::text::TextArgs;
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 
-pub(super) const ACK_HELP: &str = "\
+/// The text after the options of `strand queue ack`.
+pub const ACK_HELP: &str = "\
 Examples:
   strand queue ack mail LEASE
   strand queue receive mail --count 100 | strand queue ack mail
@@ -21,7 +23,8 @@ Examples:
 The exit code is 4 if a lease has ended, and 3 if its message is gone, as after an acknowledgement. The other leases are \
 settled all the same.";
 
-pub(super) const REJECT_HELP: &str = "\
+/// The text after the options of `strand queue reject`.
+pub const REJECT_HELP: &str = "\
 Examples:
   strand queue reject mail LEASE
   strand queue dead-letters mail        lists them";
@@ -37,8 +40,9 @@ const EXTEND_HELP: &str = "\
 Examples:
   strand queue extend mail LEASE --lease 5min        it ends in five minutes and keeps its id";
 
+/// A queue and leases of its messages.
 #[derive(Debug, Args)]
-pub(super) struct LeasesArgs {
+pub struct LeasesArgs {
     /// The queue
     queue: String,
     /// The leases [default: one per line of stdin, alone or as `receive` prints them]
@@ -49,7 +53,7 @@ pub(super) struct LeasesArgs {
 /// Return messages to the queue for another attempt
 #[derive(Debug, Args)]
 #[command(after_help = RELEASE_HELP)]
-pub(super) struct ReleaseLeasesArgs {
+pub struct ReleaseLeasesArgs {
     #[command(flatten)]
     leases: LeasesArgs,
     /// The wait before they are ready again [default: the queue's backoff]
@@ -63,7 +67,7 @@ pub(super) struct ReleaseLeasesArgs {
 /// Set a new end for leases
 #[derive(Debug, Args)]
 #[command(after_help = EXTEND_HELP)]
-pub(super) struct ExtendLeasesArgs {
+pub struct ExtendLeasesArgs {
     #[command(flatten)]
     leases: LeasesArgs,
     /// They end this long from now: 100ms to 12h [default: the queue's lease]
@@ -71,12 +75,18 @@ pub(super) struct ExtendLeasesArgs {
     lease: Option<Duration>,
 }
 
+/// What to do with each lease.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum LeaseRequest {
+pub enum LeaseRequest {
+    /// Removes the message.
     Acknowledge,
+    /// Returns the message after this delay, or after the queue's backoff.
     Release(Option<Duration>),
+    /// Returns the message at once, without using up an attempt.
     ReleaseUncounted,
+    /// Makes the message a dead letter.
     Reject,
+    /// Ends the lease this long from now, or after the queue's lease.
     Extend(Option<Duration>),
 }
 
@@ -102,29 +112,41 @@ impl LeaseRequest {
     }
 }
 
-pub(super) async fn release(
+/// Runs `strand queue release`.
+pub fn release<'a>(
     args: ReleaseLeasesArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
+    admin: &'a Admin,
+    session: &'a CliSession,
+) -> CommandFuture<'a> {
     let request = match args.uncounted {
         true => LeaseRequest::ReleaseUncounted,
         false => LeaseRequest::Release(args.delay),
     };
-    run(args.leases, request, admin, session).await
+    run(args.leases, request, admin, session)
 }
 
-pub(super) async fn extend(
+/// Runs `strand queue extend`.
+pub fn extend<'a>(
     args: ExtendLeasesArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
+    admin: &'a Admin,
+    session: &'a CliSession,
+) -> CommandFuture<'a> {
     let request = LeaseRequest::Extend(args.lease);
-    run(args.leases, request, admin, session).await
+    run(args.leases, request, admin, session)
+}
+
+/// Sends `request` for each lease.
+pub fn run<'a>(
+    args: LeasesArgs,
+    request: LeaseRequest,
+    admin: &'a Admin,
+    session: &'a CliSession,
+) -> CommandFuture<'a> {
+    Box::pin(settle(args, request, admin, session))
 }
 
 /// Tries every lease. The first refusal fails the command, and later ones are warnings.
-pub(super) async fn run(
+async fn settle(
     args: LeasesArgs,
     request: LeaseRequest,
     admin: &Admin,

@@ -6,17 +6,17 @@ use bytes::Bytes;
 use clap::Args;
 use model::limits::BATCH_BYTES_LIMIT;
 
-use crate::commands::produce::input::InputReader;
-use crate::commands::produce::lines::{LineError, LineSplitter};
-use crate::commands::produce::text::TextArgs;
 use crate::failure::CliError;
 use crate::output::notice;
+use crate::produce::input::InputReader;
+use crate::produce::lines::{LineError, LineSplitter};
+use crate::produce::text::TextArgs;
 
 const LINES_PER_BATCH_MAX: usize = 2_000;
 
 /// The bodies of the messages to send or publish.
 #[derive(Debug, Args)]
-pub(crate) struct BodiesArgs {
+pub struct BodiesArgs {
     /// One message each [default: each line of the input]
     #[arg(value_name = "MESSAGE", conflicts_with_all = ["file", "raw"])]
     messages: Vec<String>,

@@ -19,9 +19,10 @@ use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::arguments::duration;
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
+use crate::parsers::duration;
+use crate::runtime::CommandFuture;
 use crate::session::CliSession;
 use crate::signals::interrupted;
 
@@ -46,7 +47,7 @@ const SAME_SIGNAL_WITHIN: Duration = Duration::from_millis(500);
 /// Run a command for each message
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct WorkArgs {
+pub struct WorkArgs {
     /// The queue
     queue: String,
     /// The program and its arguments
@@ -78,11 +79,12 @@ struct CommandRunner {
     stop: Notify,
 }
 
-pub(super) async fn run(
-    args: WorkArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
+/// Runs `strand queue work`.
+pub fn run<'a>(args: WorkArgs, admin: &'a Admin, session: &'a CliSession) -> CommandFuture<'a> {
+    Box::pin(work(args, admin, session))
+}
+
+async fn work(args: WorkArgs, admin: &Admin, session: &CliSession) -> Result<(), CliError> {
     let mut words = args.program.into_iter();
     let runner = Arc::new(CommandRunner {
         queue: admin.queue(&args.queue),

@@ -1,16 +1,9 @@
 //! Options that every command accepts, in any position.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
+use cli_records::output::OutputFormat;
 
 use super::parsers::{ServerAddresses, addresses};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum OutputFormat {
-    /// Human-readable text
-    Table,
-    /// One JSON value, or one per line
-    Json,
-}
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct GlobalArgs {

@@ -1,5 +1,7 @@
 //! Tests of the command line as a user types it.
 
+use cli_records::parsers::duration;
+
 use super::*;
 
 fn parse_words(words: &str) -> Cli {

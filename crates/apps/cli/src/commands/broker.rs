@@ -1,10 +1,9 @@
 //! `strand broker`: runs a broker in this process.
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::OutputFormat;
 use server::{BrokerArgs, RunError};
-
-use crate::arguments::OutputFormat;
-use crate::failure::{CliError, ExitKind};
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -16,10 +16,10 @@ mod transfer_leader;
 mod undrain;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
-use crate::failure::CliError;
-use crate::session::CliSession;
-
+pub(crate) use brokers::require_broker;
 pub(crate) use moves::{show_decided, write_moves};
 pub(crate) use settled::wait_for_moves;
 

@@ -2,10 +2,10 @@
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
+use cli_records::failure::CliError;
+use cli_records::output;
 
 use crate::arguments::Cli;
-use crate::failure::CliError;
-use crate::output;
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -2,14 +2,13 @@
 
 use std::io::{self, IsTerminal};
 
+use cli_records::output::notice;
 use model::name::DEFAULT_VHOST;
 use readable::{
     ClusterLinks, ClusterPart, ExchangeLinks, QueueLinks, TransformLinks, counted, visible,
 };
 use rpc::v1;
 use strandline_client::{Admin, AmqpValue, CallError, QueueSearch};
-
-use crate::output::notice;
 
 const NAMED_MAX: usize = 20;
 

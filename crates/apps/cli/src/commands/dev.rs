@@ -7,9 +7,8 @@ mod supervisor;
 use std::path::PathBuf;
 
 use clap::Args;
+use cli_records::failure::CliError;
 use tokio::runtime::Builder;
-
-use crate::failure::CliError;
 
 use layout::DevDataRoot;
 use supervisor::Supervisor;

@@ -9,12 +9,12 @@ mod route;
 mod vhost;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::notice;
+use cli_records::session::CliSession;
 use definitions::names::{shown_destination, shown_name, type_and_name};
 
 use super::queue::VhostOption;
-use crate::failure::CliError;
-use crate::output::notice;
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 An exchange routes each message to the queues and exchanges whose bindings match it. The default exchange, whose name is \

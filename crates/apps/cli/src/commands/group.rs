@@ -8,9 +8,8 @@ mod list;
 mod reset_offsets;
 
 use clap::{Args, Subcommand};
-
-use crate::failure::CliError;
-use crate::session::CliSession;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 /// Show and delete consumer groups, and reset their offsets
 #[derive(Debug, Args)]

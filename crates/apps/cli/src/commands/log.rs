@@ -1,13 +1,11 @@
 //! `strand log`: inspects and repairs a broker's files offline.
 
-mod dump;
 mod repair;
-mod row;
 
 use clap::{Args, Subcommand};
-
-use crate::arguments::OutputFormat;
-use crate::failure::CliError;
+use cli_records::dump;
+use cli_records::failure::CliError;
+use cli_records::output::OutputFormat;
 
 /// Inspect and repair a broker's files offline
 #[derive(Debug, Args)]

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory};
+use cli_records::failure::CliError;
 
 use crate::arguments::Cli;
-use crate::failure::CliError;
 
 const AFTER_HELP: &str = "\
 Examples:

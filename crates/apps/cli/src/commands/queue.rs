@@ -6,22 +6,18 @@ mod create;
 mod dead_letters;
 mod delete;
 mod import;
-mod message;
 mod peek;
-mod receive;
 mod search;
-mod send;
-mod settle;
 mod show;
-pub(crate) mod source;
-mod work;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::queue::settle::{self, LeaseRequest};
+use cli_records::queue::{receive, send, work};
+use cli_records::session::CliSession;
 use strandline_client::Admin;
 
-use crate::failure::CliError;
-use crate::session::CliSession;
-use settle::LeaseRequest;
+use crate::amqp_table;
 
 const AFTER_HELP: &str = "\
 A message is held by one worker at a time, under a lease, until it is acknowledged. If the lease ends first, the message \
@@ -101,7 +97,9 @@ pub(crate) async fn run(command: QueueCliCommand, session: &CliSession) -> Resul
         QueueCliAction::Delete(args) => delete::delete(args, admin, session).await,
         QueueCliAction::Purge(args) => delete::purge(args, admin, session).await,
         QueueCliAction::Send(args) => send::run(args, admin, session).await,
-        QueueCliAction::Receive(args) => receive::run(args, admin, session).await,
+        QueueCliAction::Receive(args) => {
+            receive::run(args, amqp_table::to_json, admin, session).await
+        }
         QueueCliAction::Work(args) => work::run(args, admin, session).await,
         QueueCliAction::Ack(args) => {
             settle::run(args, LeaseRequest::Acknowledge, admin, session).await

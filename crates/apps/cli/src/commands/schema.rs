@@ -6,9 +6,8 @@ mod import;
 mod show;
 
 use clap::{Args, Subcommand};
-
-use crate::failure::CliError;
-use crate::session::CliSession;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Serializers use the same registry at http://127.0.0.1:8081. A topic's subjects are TOPIC-key and TOPIC-value.

@@ -18,12 +18,10 @@ mod user;
 mod words;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{OutputFormat, notice};
+use cli_records::session::CliSession;
 use strandline_client::{Admin, Permission};
-
-use crate::arguments::OutputFormat;
-use crate::failure::CliError;
-use crate::output::notice;
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:

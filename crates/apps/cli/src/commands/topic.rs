@@ -15,9 +15,8 @@ mod show;
 mod usage;
 
 use clap::{Args, Subcommand};
-
-use crate::failure::CliError;
-use crate::session::CliSession;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 /// Create, show, change and delete topics
 #[derive(Debug, Args)]

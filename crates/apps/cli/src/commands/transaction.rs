@@ -4,9 +4,8 @@ mod abort;
 mod show;
 
 use clap::{Args, Subcommand};
-
-use crate::failure::CliError;
-use crate::session::CliSession;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 /// Show and abort the transactions of producers
 #[derive(Debug, Args)]

@@ -7,14 +7,14 @@ mod show;
 use std::ffi::OsString;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::escaped;
+use cli_records::session::CliSession;
 use rpc::v1::{self, TransformAction};
 use serde_json::json;
 
 use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::escaped;
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 In a program, `.` is the value; $key, $headers, $timestamp, $partition and $offset describe the record. Each output \

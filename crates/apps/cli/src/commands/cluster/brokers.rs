@@ -1,13 +1,13 @@
 //! `strand cluster brokers`.
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, write_json_lines, write_table};
+use cli_records::session::CliSession;
 use readable::counted;
 use serde::Serialize;
 use strandline_client::BrokerDescription;
 
-use crate::failure::CliError;
-use crate::output::{notice, write_json_lines, write_table};
-use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::answered;
 
@@ -85,4 +85,14 @@ pub(super) fn broker_cells(broker: &BrokerDescription) -> [String; 7] {
         broker.replicas.to_string(),
         known_number(broker.disk_bytes),
     ]
+}
+
+/// Fails if the cluster has no such broker, which as a filter would select nothing.
+pub(crate) async fn require_broker(session: &CliSession, id: u32) -> Result<(), CliError> {
+    let brokers = answered(session.admin().list_brokers()).await?;
+    if brokers.iter().any(|broker| broker.id.get() == id) {
+        return Ok(());
+    }
+    let message = format!("the cluster has no broker {id}; `strand cluster brokers` lists them");
+    Err(CliError::new(ExitKind::NotFound, "UNKNOWN_BROKER", message).with("broker", id))
 }

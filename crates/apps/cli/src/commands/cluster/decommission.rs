@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde_json::json;
 use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
@@ -15,8 +17,6 @@ use super::settled::progress_note;
 use super::stuck::{StallDetector, explain_stall, unreachable};
 use crate::arguments::broker;
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\

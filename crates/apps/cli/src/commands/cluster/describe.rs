@@ -1,13 +1,13 @@
 //! `strand cluster describe`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use strandline_client::{BrokerDescription, CallError, ClusterDescription, ClusterVersions};
 
 use super::brokers::{BROKER_HEADINGS, BrokerJson, broker_cells, warn_of_awaited};
-use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::known;
 use crate::waiting::answered;
 

@@ -1,13 +1,13 @@
 //! `strand cluster disks`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_table};
+use cli_records::session::CliSession;
 use readable::moment;
 use serde_json::json;
 use strandline_client::Timestamp;
 
-use crate::failure::CliError;
-use crate::output::{write_json, write_table};
-use crate::session::CliSession;
 use crate::stats::{known_size, rates_json, traffic, warn_of_gaps};
 use crate::waiting::answered;
 

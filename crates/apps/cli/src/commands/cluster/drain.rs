@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::session::CliSession;
 use readable::counted;
 use serde_json::json;
 use strandline_client::{
@@ -13,8 +15,6 @@ use tokio::time::Instant;
 use super::dry_run;
 use super::stuck::StallDetector;
 use crate::arguments::broker;
-use crate::failure::{CliError, ExitKind};
-use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const AFTER_HELP: &str = "\

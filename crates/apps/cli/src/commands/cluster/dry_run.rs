@@ -1,14 +1,14 @@
 //! `--dry-run` of `strand cluster drain` and `strand cluster decommission`.
 
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{write_json, write_line};
+use cli_records::session::CliSession;
 use readable::counted;
 use serde_json::json;
 use strandline_client::{Operation, Reason, Resource};
 
 use super::moves::{MoveJson, write_moves};
 use super::rebalance::{LeaderMoveJson, write_leader_moves};
-use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliError> {

@@ -1,14 +1,14 @@
 //! `strand cluster health`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::notice;
+use cli_records::session::CliSession;
 use model::{BrokerId, PartitionIndex, Timestamp};
 use readable::{counted, visible};
 use serde_json::{Value, json};
 use strandline_client::{ClusterFinding, ClusterFindings};
 
-use crate::failure::CliError;
-use crate::output::notice;
-use crate::session::CliSession;
 use crate::stats::{beginning, warn_of_gaps};
 use crate::waiting::answered;
 

@@ -1,15 +1,16 @@
 //! `strand cluster moves`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{broker_list, write_json_lines, write_line, write_table};
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde::Serialize;
 use strandline_client::Move;
 use tokio::time::Instant;
 
+use super::brokers::require_broker;
 use super::settled::wait_for_moves;
-use crate::failure::CliError;
-use crate::output::{broker_list, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::WaitArgs;
 
@@ -38,7 +39,7 @@ pub(crate) async fn run(args: MovesArgs, session: &CliSession) -> Result<(), Cli
         .answered(session.admin().list_moves(of))
         .await?;
     if let Some(broker) = args.of.filter(|_| moves.is_empty()) {
-        session.require_broker(broker).await?;
+        require_broker(session, broker).await?;
     }
     if args.waiting.wait && !moves.is_empty() {
         let rest = args.waiting.after(began.elapsed());

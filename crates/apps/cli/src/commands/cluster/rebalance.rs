@@ -1,6 +1,9 @@
 //! `strand cluster rebalance`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde::Serialize;
 use strandline_client::{Admin, CallError, LeaderMove, Rebalance};
@@ -8,9 +11,6 @@ use tokio::time::Instant;
 
 use super::moves::{MoveJson, write_moves};
 use super::settled::{wait_for_leaders, wait_for_moves};
-use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\

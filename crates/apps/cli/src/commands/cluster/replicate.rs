@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::write_line;
+use cli_records::session::CliSession;
 use readable::counted;
 use serde_json::json;
 use strandline_client::Move;
@@ -10,9 +13,6 @@ use tokio::time::Instant;
 
 use super::moves::{show_decided, write_moves};
 use super::settled::wait_for_moves;
-use crate::failure::CliError;
-use crate::output::write_line;
-use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\

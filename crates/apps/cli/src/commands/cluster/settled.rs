@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 use model::PartitionIndex;
 use strandline_client::{LeaderMove, Move, MoveState, PartitionDescription, TopicDescription};
 use tokio::time::Instant;
 
 use super::stuck::{StallDetector, explain_stall, unreachable};
-use crate::failure::CliError;
-use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 /// A topic that stays unknown this long counts as deleted.

@@ -1,13 +1,13 @@
 //! `strand cluster transfer-leader`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use strandline_client::CallError;
 
 use crate::arguments::broker;
-use crate::failure::CliError;
-use crate::output::{write_json, write_line};
-use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, answered, until_done};
 
 const AFTER_HELP: &str = "\

@@ -1,6 +1,8 @@
 //! `strand cluster undrain`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde_json::json;
 use strandline_client::{LeaderMove, TopicDescription};
@@ -8,8 +10,6 @@ use tokio::time::Instant;
 
 use super::settled::wait_for_leaders;
 use crate::arguments::broker;
-use crate::failure::CliError;
-use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\

@@ -5,10 +5,10 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use cli_records::failure::CliError;
 use model::ports::{AMQP, GRPC, HTTP, KAFKA, PEER, REGISTRY};
 
 use super::failed;
-use crate::failure::CliError;
 
 /// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP, the registry.
 const DEFAULT_PORTS: [u16; 6] = [GRPC, PEER, HTTP, KAFKA, AMQP, REGISTRY];

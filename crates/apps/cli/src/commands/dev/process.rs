@@ -5,10 +5,9 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 
+use cli_records::output::notice;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::sync::mpsc::UnboundedSender;
-
-use crate::output::notice;
 
 /// Prefix of the broker's ready line.
 const READY: &str = "strand broker ";

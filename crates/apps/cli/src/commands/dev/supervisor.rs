@@ -6,6 +6,8 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_line};
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -14,8 +16,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use super::failed;
 use super::layout::{DevBrokerAddresses, DevDataRoot, addresses};
 use super::process::{DevBroker, DevBrokerEvent};
-use crate::failure::CliError;
-use crate::output::{notice, write_line};
 
 const CLUSTER_NAME: &str = "--cluster-name";
 

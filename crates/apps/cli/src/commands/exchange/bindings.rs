@@ -1,16 +1,17 @@
 //! `strand exchange bind`, `unbind` and `bindings`.
 
 use clap::{ArgGroup, Args};
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, write_json_lines, write_line, write_table};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use definitions::names::binding_text;
 use serde_json::{Value, json};
 use strandline_client::{Admin, BindingDescription, BindingDestination};
 
 use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 use crate::waiting::answered;
 
 pub(super) const BIND_HELP: &str = "\

@@ -13,10 +13,10 @@ use std::mem;
 use std::path::PathBuf;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::session::CliSession;
 use definitions::{ImportKind, ImportPlan};
 
-use crate::failure::{CliError, ExitKind};
-use crate::session::CliSession;
 use report::ImportReport;
 
 const AFTER_HELP: &str = "\

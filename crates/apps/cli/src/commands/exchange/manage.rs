@@ -1,6 +1,10 @@
 //! `strand exchange create`, `list`, `describe` and `delete`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_json_lines, write_line, write_table};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use model::exchange::ExchangeKind;
 use serde_json::{Value, json};
 use strandline_client::{Admin, AmqpValue, ExchangeDescription};
@@ -8,12 +12,9 @@ use strandline_client::{Admin, AmqpValue, ExchangeDescription};
 use super::bindings::{binding_json, write_bindings};
 use super::shown_name;
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
+use crate::arguments::distinct_keys;
 use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const HEADINGS: [&str; 4] = ["EXCHANGE", "TYPE", "FLAGS", "ARGUMENTS"];

@@ -1,14 +1,15 @@
 //! `strand exchange policy`.
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, notice, write_json_lines, write_line, write_table};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use serde_json::{Value, json};
 use strandline_client::{Admin, PolicyDescription};
 
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::failure::CliError;
-use crate::output::{escaped, notice, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -1,22 +1,20 @@
-//! `strand exchange publish`.
+//! The options of `strand exchange publish`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::parsers::duration;
+use cli_records::queue::publish::{self, ExchangePublication};
+use cli_records::queue::source::BodiesArgs;
+use cli_records::session::CliSession;
 use readable::millis_of;
-use serde_json::json;
-use strandline_client::{Admin, AmqpProperties, AmqpValue, ExchangeMessage};
+use strandline_client::{Admin, AmqpProperties, AmqpValue};
 
 use super::route::RoutingArgs;
 use super::shown_name;
 use crate::amqp_table;
-use crate::arguments::{distinct_keys, duration};
-use crate::commands::queue::source::{BodiesArgs, StoredCount};
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, quantity};
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 
 const AFTER_HELP: &str = "\
 Each argument is a message. Without any, each line of the input is one, without its \\n or \\r\\n.
@@ -25,9 +23,6 @@ The command fails with NO_ROUTE if a message reaches no queue.
 Examples:
   strand exchange publish events --key user.created '{\"id\":7}' --content-type application/json
   strand exchange publish amq.headers --header format=pdf --file jobs.txt";
-
-const NO_ROUTE: &str =
-    "no queue is bound for this key and these headers (`strand exchange route` shows why)";
 
 /// AMQP's delivery mode for a persistent message.
 const PERSISTENT: u8 = 2;
@@ -101,58 +96,13 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     let routing = &args.routing;
     let properties = args.properties.into_properties(routing)?;
-    let message = |body: Bytes| ExchangeMessage {
+    let publication = ExchangePublication {
+        exchange: routing.exchange.clone(),
+        shown_exchange: shown_name(&routing.exchange),
         routing_key: routing.key.clone(),
-        properties: properties.clone(),
-        body,
+        properties,
+        bodies: args.bodies,
+        drop_unrouted: args.drop_unrouted,
     };
-    let (mut batches, mut count) = (args.bodies.open()?, StoredCount::default());
-    let (mut unrouted, mut queues) = (0, BTreeMap::<String, u64>::new());
-    loop {
-        let messages: Vec<_> = match batches.next().await {
-            Ok(Some(bodies)) => bodies.into_iter().map(&message).collect(),
-            Ok(None) => break,
-            Err(error) => return count.failed(error),
-        };
-        let outcomes = match admin.publish(&routing.exchange, messages).await {
-            Ok(outcomes) => outcomes,
-            Err(error) => return count.failed(error.into()),
-        };
-        for outcome in outcomes {
-            count.note(match outcome {
-                Err(refusal) => Err(refusal.into()),
-                Ok(routed) if routed.routed == 0 && !args.drop_unrouted => {
-                    Err(CliError::new(ExitKind::NotFound, "NO_ROUTE", NO_ROUTE))
-                }
-                Ok(routed) => {
-                    unrouted += u64::from(routed.routed == 0);
-                    routed
-                        .queues
-                        .into_iter()
-                        .for_each(|queue| *queues.entry(queue).or_default() += 1);
-                    Ok(())
-                }
-            });
-        }
-        count.check()?;
-    }
-    if unrouted > 0 {
-        notice(&format!(
-            "warning: {} dropped: {NO_ROUTE}",
-            quantity(unrouted, "message")
-        ));
-    }
-    let mut line = format!(
-        "{} published to {}",
-        quantity(count.stored, "message"),
-        shown_name(&routing.exchange)
-    );
-    if !queues.is_empty() {
-        line = format!(
-            "{line}, reaching {}",
-            quantity(queues.len() as u64, "queue")
-        );
-    }
-    let shown = json!({"exchange": routing.exchange, "published": count.stored, "unrouted": unrouted, "queues": queues});
-    session.write(&shown, &line)
+    publish::run(publication, admin, session).await
 }

@@ -3,6 +3,10 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, quantity, write_json, write_line, write_table};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use model::exchange::ExchangeKind;
 use readable::millis_of;
 use serde_json::{Value, json};
@@ -12,10 +16,7 @@ use strandline_client::{
 
 use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::failure::CliError;
-use crate::output::{escaped, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

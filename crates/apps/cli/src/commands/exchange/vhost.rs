@@ -1,13 +1,13 @@
 //! `strand exchange vhost`.
 
 use clap::{Args, Subcommand};
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::escaped;
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::Admin;
 
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
-use crate::output::escaped;
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

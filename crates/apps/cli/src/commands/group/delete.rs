@@ -1,11 +1,11 @@
 //! `strand group delete`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 use serde_json::json;
 
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -1,12 +1,14 @@
 //! `strand group describe`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{
+    escaped, notice, or_dash, quantity, write_json, write_line, write_table,
+};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use strandline_client::{GroupDescription, GroupPartition};
 
-use crate::failure::CliError;
-use crate::output::{escaped, notice, or_dash, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::{known, known_number};
 use crate::waiting::answered;
 
@@ -182,7 +184,7 @@ mod tests {
     fn a_long_lag_is_shown_in_large_units() {
         let behind = GroupPartition {
             partition: TopicPartition {
-                topic: crate::arguments::topic_name("orders").unwrap(),
+                topic: cli_records::parsers::topic_name("orders").unwrap(),
                 partition: PartitionIndex::new(0),
             },
             committed: None,

@@ -1,14 +1,14 @@
 //! `strand group history`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::{count, counted, moment, span, visible};
 use serde_json::json;
 use strandline_client::{ConsumerProgress, GroupLagHistory, GroupLagPoint, GroupLagSpan};
 
 use super::lag::{lag_json, stuck_position};
-use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::beginning;
 use crate::waiting::answered;
 

@@ -1,12 +1,12 @@
 //! Prints the lag of consumer groups.
 
+use cli_records::failure::CliError;
+use cli_records::output::{or_dash, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::span;
 use serde_json::{Value, json};
 use strandline_client::{ConsumerProgress, GroupLagSummary, SummaryList, Timestamp};
 
-use crate::failure::CliError;
-use crate::output::{or_dash, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::{beginning, known, known_count, note_omissions};
 
 pub(super) fn write_list(

@@ -3,14 +3,14 @@
 use std::num::NonZeroUsize;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use strandline_client::{GroupSearch, GroupSearchOrder, GroupSearchState};
 
 use super::lag;
 use crate::arguments::one_of;
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

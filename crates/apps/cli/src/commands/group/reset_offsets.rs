@@ -1,14 +1,13 @@
 //! `strand group reset-offsets`.
 
 use clap::{ArgGroup, Args};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, or_dash, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use model::{Offset, Timestamp};
 use readable::{format_millis, parse_millis};
 use serde::Serialize;
 use strandline_client::{ResetOffset, ResetTo};
-
-use crate::failure::CliError;
-use crate::output::{notice, or_dash, write_json, write_line, write_table};
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 The group must have no members: stop its consumers first. They resume at the new offsets when restarted.

@@ -3,12 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{OutputFormat, escaped, quantity, write_json, write_line};
 use serde::Serialize;
 use server::{OfflineRepairError, RepairDirectoryError, RepairReport, RepairVerdict};
-
-use crate::arguments::OutputFormat;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, quantity, write_json, write_line};
 
 const AFTER_HELP: &str = "\
 Stop the broker first, and run this as its user. Every intact record keeps its offset, and consumers skip the lost ones. \

@@ -1,15 +1,15 @@
 //! `strand queue history` and `consumers`. The names in JSON are part of the command line's contract.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::{count, moment, rate};
 use serde_json::{Value, json};
 use strandline_client::{
     Admin, ConsumerDescription, GroupLagSpan, MessageRates, QueueHistoryPoint,
 };
 
-use crate::failure::CliError;
-use crate::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::{known, known_number, warn_of_gaps};
 use crate::waiting::answered;
 

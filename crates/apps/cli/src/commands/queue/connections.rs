@@ -1,15 +1,15 @@
 //! `strand queue connections`: AMQP connections.
 
 use clap::{Args, Subcommand};
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, write_json, write_json_lines, write_line, write_table};
+use cli_records::session::CliSession;
 use serde_json::{Value, json};
 use strandline_client::{
     AmqpValue, BrokerId, BrokerState, CallError, ConnectionDescription, ExitClass,
 };
 
 use crate::amqp_table;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use cli_records::failure::CliError;
+use cli_records::parsers::{KeyValueArg, assignment, byte_count, duration};
+use cli_records::session::CliSession;
 use model::{Timestamp, vocabulary};
 use readable::parse_millis;
 use serde_json::json;
@@ -12,9 +15,7 @@ use strandline_client::{
 
 use super::show::queue_json;
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, byte_count, distinct_keys, duration};
-use crate::failure::CliError;
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

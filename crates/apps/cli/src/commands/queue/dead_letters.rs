@@ -1,15 +1,16 @@
 //! `strand queue dead-letters` and `redrive`.
 
 use clap::{ArgGroup, Args, value_parser};
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, quantity, write_line, write_table};
+use cli_records::queue::message::{preview, write_message_json};
+use cli_records::session::CliSession;
 use readable::format_millis;
 use serde_json::json;
 use strandline_client::{Admin, DeadMessage, WorkQueue};
 
-use super::message::{QueueMessageJson, preview};
+use crate::amqp_table;
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -149,7 +150,7 @@ async fn list(queue: &WorkQueue, max: Option<u64>, session: &CliSession) -> Resu
             }
             left -= 1;
             match session.json() {
-                true => write_json(&dead_json(dead))?,
+                true => write_dead_json(dead)?,
                 false => rows.push(row(dead)),
             }
         }
@@ -165,9 +166,9 @@ async fn list(queue: &WorkQueue, max: Option<u64>, session: &CliSession) -> Resu
     }
 }
 
-fn dead_json(dead: &DeadMessage) -> QueueMessageJson<'_> {
+fn write_dead_json(dead: &DeadMessage) -> Result<(), CliError> {
     let state = json!({"reason": dead.reason, "attempts": dead.attempts, "died_at": dead.died_at.as_millis()});
-    QueueMessageJson::of(&dead.message, state)
+    write_message_json(&dead.message, state, amqp_table::to_json)
 }
 
 fn row(dead: &DeadMessage) -> [String; 5] {

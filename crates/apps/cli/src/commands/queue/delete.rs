@@ -1,14 +1,14 @@
 //! `strand queue delete` and `purge`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::quantity;
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::Admin;
 
 use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::quantity;
-use crate::session::CliSession;
 
 const DELETE_HELP: &str = "\
 A window's topic stays.

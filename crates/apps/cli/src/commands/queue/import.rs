@@ -5,6 +5,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{
+    escaped, notice, quantity, table_text, write_json_lines, write_line, write_table,
+};
+use cli_records::progress;
+use cli_records::session::CliSession;
+use cli_records::signals::interrupted;
 use indicatif::ProgressBar;
 use queue_import::{
     ImportedQueue, QueueImport, QueueImportError, QueueImportSettings, QueueImportState,
@@ -15,13 +22,6 @@ use strandline_client::SecretSource;
 use tokio::time::{Instant, sleep};
 
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{
-    escaped, notice, quantity, table_text, write_json_lines, write_line, write_table,
-};
-use crate::progress;
-use crate::session::CliSession;
-use crate::signals::interrupted;
 use crate::stats::known_number;
 
 const AFTER_HELP: &str = "\

@@ -1,15 +1,16 @@
 //! `strand queue peek`.
 
 use clap::{Args, value_parser};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, or_dash, write_line, write_table};
+use cli_records::queue::message::{preview, write_message_json};
+use cli_records::session::CliSession;
 use readable::format_millis;
 use serde_json::json;
 use strandline_client::{Admin, PeekState, Timestamp};
 
-use super::message::{QueueMessageJson, preview};
+use crate::amqp_table;
 use crate::arguments::one_of;
-use crate::failure::CliError;
-use crate::output::{notice, or_dash, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -63,7 +64,7 @@ pub(super) async fn run(
             if session.json() {
                 let state =
                     json!({"priority": one.priority, "attempts": one.attempts, "until": until});
-                write_json(&QueueMessageJson::of(&one.message, state))?;
+                write_message_json(&one.message, state, amqp_table::to_json)?;
                 continue;
             }
             rows.push([

@@ -4,15 +4,15 @@ use std::array;
 use std::num::NonZeroUsize;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, quantity, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::rate;
 use strandline_client::{Admin, QueueSearch, QueueSearchOrder, QueueSearchState};
 
 use super::activity::{RATE_HEADINGS, rate_cells, rates_json};
 use super::show::{HEADINGS, queue_json, queue_row};
 use crate::arguments::one_of;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::{known, known_count, note_omissions};
 use crate::waiting::answered;
 

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::millis_of;
 use serde_json::{Value, json};
 use strandline_client::{
@@ -13,9 +16,6 @@ use strandline_client::{
 
 use super::search::QueueSearchArgs;
 use crate::amqp_table;
-use crate::failure::CliError;
-use crate::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::{known, known_number};
 use crate::waiting::answered;
 

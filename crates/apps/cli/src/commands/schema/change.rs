@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, value_parser};
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, quantity};
+use cli_records::produce::input::read_text;
+use cli_records::session::CliSession;
 use rpc::v1;
 use serde_json::json;
 use strandline_client::{CallError, Reason};
 
-use crate::commands::produce::input::read_text;
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::{escaped, quantity};
-use crate::session::CliSession;
 
 #[derive(Debug, Args)]
 pub(super) struct SchemaFileArgs {

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use cli_records::failure::CliError;
 use rpc::v1;
 use serde_json::Value;
-
-use crate::failure::CliError;
 
 /// Each of these shows that an object is a schema itself, even if it has a field `schema`.
 const SCHEMA_KEYWORDS: [&str; 7] = [

@@ -7,17 +7,16 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{escaped, notice, quantity};
+use cli_records::produce::input::read_text;
+use cli_records::session::CliSession;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rpc::{Reason, v1};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use server::HttpGet;
-
-use crate::commands::produce::input::read_text;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, notice, quantity};
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 It keeps ids, version numbers, references, deleted versions and compatibility levels, and changes nothing at the source. \

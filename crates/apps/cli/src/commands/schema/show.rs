@@ -1,12 +1,11 @@
 //! `strand schema list` and `show`.
 
 use clap::{Args, value_parser};
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, notice, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use rpc::v1;
 use serde_json::{Value, json};
-
-use crate::failure::CliError;
-use crate::output::{escaped, notice, write_json, write_line, write_table};
-use crate::session::CliSession;
 
 /// List the subjects
 #[derive(Debug, Args)]

@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_line};
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::UserName;
 
 use super::client_files::{ClientFileArgs, ClientLogin, LoginMethod};
 use super::secret_file::{SecretFile, is_stdout, restrict_stdout, with_suffix};
 use super::words;
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -3,15 +3,15 @@
 use std::net::IpAddr;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{write_json, write_line};
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::{Grantee, Operation, Principal, Reason, Resource, ResourceType};
 
 use super::rules::rule_json;
 use super::words;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
 use crate::queue_rights::QueueResourceArgs;
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

@@ -5,12 +5,12 @@ mod formats;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::notice;
+use cli_records::session::CliSession;
 use strandline_client::{Reason, Secret, SecretSource, SecurityStatus, UserName};
 
 use super::secret_file::{SecretFile, is_stdout, with_suffix};
-use crate::failure::{CliError, ExitKind};
-use crate::output::notice;
-use crate::session::CliSession;
 use crate::waiting::answered;
 use formats::{ClientFileFacts, PemPaths};
 

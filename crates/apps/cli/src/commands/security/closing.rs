@@ -3,15 +3,15 @@
 use std::io::{self, IsTerminal};
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, write_line};
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::{AccessReport, FindingKind, Operation, Principal, Reason, Resource};
 
 use super::report;
 use super::words::listed;
 use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_line};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) const CLOSE_HELP: &str = "\

@@ -4,13 +4,12 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{OutputFormat, write_json, write_line};
 use serde_json::json;
 use tls::ClusterKey;
 
 use super::secret_file::{create_private, is_stdout, restrict_stdout, unwritable};
-use crate::arguments::OutputFormat;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -5,12 +5,12 @@ use std::io::{self, IsTerminal, Read};
 use std::path::PathBuf;
 
 use clap::Args;
+use cli_records::failure::CliError;
 use model::text::decoding;
 use ring::rand::{SecureRandom, SystemRandom};
 use strandline_client::{Secret, SecretSource};
 
 use super::secret_file::is_stdout;
-use crate::failure::CliError;
 
 /// More than any password that a broker accepts.
 const STDIN_BYTES_MAX: u64 = 64 << 10;

@@ -1,15 +1,15 @@
 //! `strand security permission` and `strand security user tags`: rights in RabbitMQ's terms.
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use model::name::DEFAULT_VHOST;
 use serde_json::json;
 use strandline_client::{AmqpUserUpdate, UserName, VhostPermission};
 
 use super::warn_of_pending;
 use crate::commands::queue::VhostOption;
-use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

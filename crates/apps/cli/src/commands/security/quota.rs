@@ -1,14 +1,14 @@
 //! `strand security quota`.
 
 use clap::{ArgGroup, Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_line, write_table};
+use cli_records::parsers::byte_count;
+use cli_records::session::CliSession;
 use indicatif::BinaryBytes;
 use serde_json::{Value, json};
 use strandline_client::{Admin, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
 
-use crate::arguments::byte_count;
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

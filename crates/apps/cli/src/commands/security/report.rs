@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::SystemTime;
 
+use cli_records::failure::CliError;
+use cli_records::output::{table_text, write_json, write_line};
+use cli_records::session::CliSession;
 use serde_json::{Value, json};
 use strandline_client::{AccessReport, Finding, FindingKind, Timestamp};
 
 use super::words::listed;
-use crate::failure::CliError;
-use crate::output::{table_text, write_json, write_line};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) const AFTER_HELP: &str = "\

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Grantee, RoleName, UserName, UserUpdate};
 
 use super::warn_of_pending;
 use super::words::listed;
-use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

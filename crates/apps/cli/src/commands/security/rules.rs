@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{notice, quantity, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use serde_json::{Value, json};
 use strandline_client::{AccessRule, Grantee, Operation, PatternType, Permission, ResourceType};
 
 use super::{warn_of_pending, words};
-use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, quantity, write_json, write_line, write_table};
 use crate::queue_rights::QueueResourceArgs;
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) const ALLOW_HELP: &str = "\

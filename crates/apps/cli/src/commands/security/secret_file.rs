@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use crate::failure::CliError;
-use crate::output::notice;
+use cli_records::failure::CliError;
+use cli_records::output::notice;
 
 const OWNER_ONLY: u32 = 0o600;
 

@@ -1,11 +1,11 @@
 //! `strand security status` and `strand security ca`.
 
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::{write_json, write_line};
+use cli_records::session::CliSession;
 use serde_json::json;
 
 use super::words::listed;
-use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) async fn run(session: &CliSession) -> Result<(), CliError> {

@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use readable::format_millis;
 use serde::Serialize;
 use serde_json::json;
@@ -11,9 +14,6 @@ use strandline_client::{Timestamp, TokenDescription, TokenId, UserName};
 use super::client_files::{ClientFileArgs, ClientLogin, LoginMethod};
 use super::secret_file::restrict_stdout;
 use super::{warn_of_pending, words};
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const CREATE_HELP: &str = "\

@@ -1,6 +1,9 @@
 //! `strand security user`.
 
 use clap::{Args, Subcommand};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{
@@ -14,9 +17,6 @@ use super::secret_file::restrict_stdout;
 use super::warn_of_pending;
 use super::words::listed;
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const ADD_HELP: &str = "\

@@ -3,13 +3,13 @@
 use std::io::{self, IsTerminal};
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json_lines, write_line};
+use cli_records::session::CliSession;
 use serde::Serialize;
 use strandline_client::AcceptedLoss;
 
 use crate::confirm::is_confirmed;
-use crate::failure::CliError;
-use crate::output::{write_json_lines, write_line};
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 After a power cut, a replica of a topic with durability=page-cache may have lost records that it \

@@ -1,14 +1,15 @@
 //! `strand topic alter`.
 
 use clap::{ArgGroup, Args};
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_line};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use strandline_client::{Admin, CallError, TopicChange};
 
 use super::show;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
+use crate::arguments::distinct_keys;
 use crate::confirm::require_consent;
-use crate::failure::CliError;
-use crate::output::{notice, write_line};
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:

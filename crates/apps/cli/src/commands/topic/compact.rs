@@ -6,13 +6,13 @@ use std::time::Instant;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::quantity;
+use cli_records::session::CliSession;
 use serde_json::json;
 use strandline_client::{CompactedReplica, CompactionOrder, ErasureOrders};
 
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
-use crate::output::quantity;
-use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
 const COMPACT_HELP: &str = "\

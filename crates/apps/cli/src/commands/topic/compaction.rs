@@ -1,12 +1,12 @@
 //! Prints how far the replicas of a topic are compacted.
 
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_line, write_table};
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde_json::{Value, json};
 use strandline_client::CompactedReplica;
 
-use crate::failure::CliError;
-use crate::output::{notice, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::answered;
 

@@ -1,13 +1,14 @@
 //! `strand topic create`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_line};
+use cli_records::parsers::{KeyValueArg, assignment};
+use cli_records::session::CliSession;
 use strandline_client::NewTopic;
 
 use super::show;
-use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::failure::CliError;
-use crate::output::{notice, write_line};
-use crate::session::CliSession;
+use crate::arguments::distinct_keys;
 
 const AFTER_HELP: &str = "\
 Examples:

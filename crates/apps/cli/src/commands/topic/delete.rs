@@ -1,13 +1,13 @@
 //! `strand topic delete`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{write_json, write_line};
+use cli_records::session::CliSession;
 use serde::Serialize;
 
 use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::{write_json, write_line};
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:

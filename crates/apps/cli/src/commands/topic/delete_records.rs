@@ -1,10 +1,10 @@
 //! `strand topic delete-records`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 use super::show;
-use crate::failure::CliError;
-use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -1,10 +1,10 @@
 //! `strand topic describe`.
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 
 use super::{compaction, show};
-use crate::failure::CliError;
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

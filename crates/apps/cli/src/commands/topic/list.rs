@@ -3,12 +3,13 @@
 use std::num::NonZeroUsize;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::session::CliSession;
 use strandline_client::{TopicSearch, TopicSearchOrder, TopicSearchState};
 
 use super::{show, usage};
 use crate::arguments::{broker, one_of};
-use crate::failure::CliError;
-use crate::session::CliSession;
+use crate::commands::cluster::require_broker;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
@@ -80,7 +81,7 @@ pub(crate) async fn run(args: ListTopicsArgs, session: &CliSession) -> Result<()
         return show::topics(&topics, session);
     };
     if let Some(broker) = search.on {
-        session.require_broker(broker.unsigned_abs()).await?;
+        require_broker(session, broker.unsigned_abs()).await?;
     }
     let search = TopicSearch {
         contains: search.contains.unwrap_or_default(),

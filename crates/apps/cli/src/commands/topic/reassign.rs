@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, write_line};
+use cli_records::session::CliSession;
 use strandline_client::Reassignment;
 use tokio::time::Instant;
 
 use crate::arguments::brokers;
 use crate::commands::cluster::{show_decided, wait_for_moves, write_moves};
-use crate::failure::CliError;
-use crate::output::{notice, write_line};
-use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\

@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cli_records::failure::CliError;
+use cli_records::output::{
+    broker_list, notice, or_dash, quantity, write_json, write_line, write_table,
+};
+use cli_records::session::CliSession;
 use model::BrokerId;
 use serde::Serialize;
 use serde_json::Value;
@@ -12,9 +17,6 @@ use strandline_client::{
 
 use super::compaction;
 use super::usage::{usage_json, usage_line};
-use crate::failure::CliError;
-use crate::output::{broker_list, notice, or_dash, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
 use crate::stats::known_number;
 
 /// The configs that are shown even if they have their defaults.

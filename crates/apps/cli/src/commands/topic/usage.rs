@@ -1,12 +1,12 @@
 //! Prints the cluster-wide sizes and rates of topics.
 
+use cli_records::failure::CliError;
+use cli_records::output::{write_json_lines, write_table};
+use cli_records::session::CliSession;
 use readable::age;
 use serde_json::{Value, json};
 use strandline_client::{SummaryList, Timestamp, TopicUsage};
 
-use crate::failure::CliError;
-use crate::output::{write_json_lines, write_table};
-use crate::session::CliSession;
 use crate::stats::{known_count, known_size, note_omissions, rates_json, traffic};
 
 /// Lists topics; in JSON, one per line.

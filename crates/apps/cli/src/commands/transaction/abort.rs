@@ -1,15 +1,15 @@
 //! `strand transaction abort`.
 
 use clap::Args;
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::output::escaped;
+use cli_records::parsers::topic_name;
+use cli_records::session::CliSession;
 use model::PartitionIndex;
 use serde_json::json;
 use strandline_client::{Reason, TopicPartition};
 
-use crate::arguments::topic_name;
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
-use crate::output::escaped;
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\

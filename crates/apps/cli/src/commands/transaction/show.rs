@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use cli_records::failure::CliError;
+use cli_records::output::{notice, or_dash, table_text};
+use cli_records::session::CliSession;
 use model::BrokerId;
 use readable::{format_millis, millis_of, span};
 use serde_json::{Value, json};
 use strandline_client::TransactionListing;
 
-use crate::failure::CliError;
-use crate::output::{notice, or_dash, table_text};
-use crate::session::CliSession;
 use crate::waiting::answered;
 
 const LIST_HELP: &str = "\

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use clap::{Args, value_parser};
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, notice, quantity, write_json, write_table};
+use cli_records::session::CliSession;
 use model::{Offset, PartitionIndex, TopicName};
 use serde_json::{Value, json};
 use strandline_client::{ConsumedRecord, Consumer, ConsumerSettings, TopicPartition};
 use tokio::time::timeout;
 
 use super::show;
-use crate::failure::CliError;
-use crate::output::{escaped, notice, quantity, write_json, write_table};
-use crate::session::CliSession;
 
 /// The count may include records that are deleted by now, which never arrive.
 const SILENCE_MAX: Duration = Duration::from_secs(10);

@@ -4,15 +4,15 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, value_parser};
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, notice, quantity, write_json, write_line};
+use cli_records::produce::input::{read_all_of, read_text};
+use cli_records::session::CliSession;
 use rpc::v1;
 use serde_json::{Value, json};
 
 use super::show;
-use crate::commands::produce::input::{read_all_of, read_text};
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
-use crate::output::{escaped, notice, quantity, write_json, write_line};
-use crate::session::CliSession;
 
 const SHOWN_CHARACTERS_MAX: usize = 300;
 

@@ -1,11 +1,10 @@
 //! `strand transform list` and `describe`.
 
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, table_text, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use rpc::v1;
 use serde_json::{Value, json};
-
-use crate::failure::CliError;
-use crate::output::{escaped, table_text, write_json, write_line, write_table};
-use crate::session::CliSession;
 
 pub(super) async fn find(name: &str, session: &CliSession) -> Result<v1::TransformInfo, CliError> {
     let found = session

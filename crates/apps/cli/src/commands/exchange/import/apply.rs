@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cli_records::failure::CliError;
+use cli_records::progress;
+use cli_records::retry::retry_quietly;
 use definitions::{ImportDefinition, ImportItem};
 use futures_util::{StreamExt, stream};
 use strandline_client::{Admin, CallError, ExitClass, NewQueue};
 
 use super::report::ImportReport;
-use crate::failure::CliError;
-use crate::progress;
-use crate::retry::retry_quietly;
 use crate::waiting::answered;
 
 /// Concurrent requests share the syncs of the topology's log.

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cli_records::failure::CliError;
 use definitions::{ImportDefinition, ImportItem};
 use strandline_client::{Admin, CallError, NewQueue, Refusal};
 
 use super::apply::{existing, identity};
 use super::report::ImportReport;
 use crate::commands::exchange::type_and_name;
-use crate::failure::CliError;
 use crate::waiting::answered;
 
 /// The definitions of one request, beside those that they name.

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
+use cli_records::failure::{CliError, ExitKind};
+use cli_records::produce::input::InputReader;
+use cli_records::produce::text::TextArgs;
 use definitions::DefinitionsFile;
 use model::text::decode;
-
-use crate::commands::produce::input::InputReader;
-use crate::commands::produce::text::TextArgs;
-use crate::failure::{CliError, ExitKind};
 
 const FILE_BYTES_MAX: usize = 256 << 20;
 
@@ -15,21 +14,19 @@ const FILE_BYTES_MAX: usize = 256 << 20;
 pub(super) async fn read(path: &Path) -> Result<DefinitionsFile, CliError> {
     let file = Some(path).filter(|path| path.as_os_str() != "-");
     let name = file.map_or_else(|| "stdin".to_owned(), |path| path.display().to_string());
-    let (mut input, mut bytes) = (InputReader::open(file, TextArgs::RAW)?, Vec::new());
-    while let Some(chunk) = input.next().await {
-        let unreadable = |error| CliError::failed("INPUT", format!("cannot read {name}: {error}"));
-        bytes.extend_from_slice(&chunk.map_err(unreadable)?);
-        if bytes.len() > FILE_BYTES_MAX {
-            let message = format!(
-                "{name} has more than {} MiB; export one vhost at a time",
-                FILE_BYTES_MAX >> 20
-            );
-            return Err(CliError::new(
-                ExitKind::OverLimit,
-                "FILE_TOO_LARGE",
-                message,
-            ));
-        }
+    let mut input = InputReader::open(file, TextArgs::RAW)?;
+    let unreadable = |error| CliError::failed("INPUT", format!("cannot read {name}: {error}"));
+    let bytes = input.read_up_to(FILE_BYTES_MAX).await.map_err(unreadable)?;
+    if bytes.len() > FILE_BYTES_MAX {
+        let message = format!(
+            "{name} has more than {} MiB; export one vhost at a time",
+            FILE_BYTES_MAX >> 20
+        );
+        return Err(CliError::new(
+            ExitKind::OverLimit,
+            "FILE_TOO_LARGE",
+            message,
+        ));
     }
     parse(&bytes).map_err(|problem| {
         let message = format!(

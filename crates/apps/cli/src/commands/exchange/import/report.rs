@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use cli_records::failure::CliError;
+use cli_records::output::{escaped, quantity, write_json, write_line, write_table};
+use cli_records::session::CliSession;
 use definitions::{ImportKind, ImportOmissions};
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Reason, Refusal};
-
-use crate::failure::CliError;
-use crate::output::{escaped, quantity, write_json, write_line, write_table};
-use crate::session::CliSession;
 
 /// Text shows this many names for one reason, and this many refusals. JSON has all.
 const SHOWN_MAX: usize = 10;

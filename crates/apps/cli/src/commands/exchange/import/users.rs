@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
+use cli_records::output::{escaped, notice};
+use cli_records::progress;
+use cli_records::retry::retry_quietly;
 use definitions::{ImportKind, UserPlan};
 use futures_util::{StreamExt, stream};
 use strandline_client::{Admin, CallError, ExitClass, Reason, Refusal, VhostOptions};
 
 use super::apply::RETRY_FOR;
 use super::report::ImportReport;
-use crate::output::{escaped, notice};
-use crate::progress;
-use crate::retry::retry_quietly;
 
 /// Each costs a broker a password hash.
 const REQUESTS_IN_FLIGHT: usize = 8;
