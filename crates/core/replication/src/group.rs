@@ -239,7 +239,7 @@ impl RaftGroup {
             proposal,
             responder,
         };
-        if let Some(write) = self.instances.rest_gate.pass(write) {
+        if let Some(write) = self.instances.rest_gate.queue_if_resting(write) {
             write.submit(&raft).await;
         }
     }

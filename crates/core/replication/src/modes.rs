@@ -7,7 +7,8 @@
 //! │         │─ InstanceFactory::start ───────────────────────────────────────────────────────────────▶│         │
 //! │         │                                   ┌───────────────┐                                     │         │
 //! │         │                                   │               │◀─ Instances::rest, follower::rest ──│         │
-//! │         │                                   │ resting       │─ RestGate::open, RestGate::pass ───▶│         │
+//! │         │                                   │ resting       │─ RestGate::end_rest ───────────────▶│         │
+//! │         │                                   │               │─ RestGate::queue_if_resting ───────▶│         │
 //! │         │                                   │               │─ Ticks::end_enrolment ─────────────▶│         │
 //! │         │                                   └───────┬───────┘                                     │         │
 //! │         │                                           ▼ hibernate_as_leader, hibernate_as_follower  │ running │

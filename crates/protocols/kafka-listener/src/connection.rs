@@ -183,7 +183,9 @@ impl ConnectionIo<'_> {
         loop {
             let KafkaHandlerState { session, login, .. } = &mut state.handlers;
             let frames = &mut state.frames;
-            let home = session.home().filter(|home| here.is_emptier(home.id()));
+            let home = session
+                .preferred_runtime()
+                .filter(|home| here.is_emptier(home.id()));
             let home = home.cloned();
             let kind = match login.expects_bare_token() {
                 true => KafkaFrameKind::SaslToken,

@@ -36,8 +36,8 @@ pub struct ProduceSession<L = u64> {
     last_topic: LastTopic,
     affinity: CoreAffinity,
     submitted: u64,
-    /// Whether the session may write to internal topics. Such a session is also exempt from `producers_max`.
-    pub(crate) is_of_service: bool,
+    /// A session that may write to internal topics is also exempt from `producers_max`.
+    pub(crate) may_write_internal_topics: bool,
     is_exempt_from_producers_max: bool,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
@@ -71,7 +71,7 @@ impl Broker {
             last_topic: LastTopic::new(self),
             affinity: CoreAffinity::default(),
             submitted: 0,
-            is_of_service: false,
+            may_write_internal_topics: false,
             is_exempt_from_producers_max: false,
             priority: SpacePriority::Producing,
             sink: slots.clone(),
@@ -97,7 +97,7 @@ impl<L: Send + 'static> ProduceSession<L> {
 
     /// Exempts the producers of the following batches from `producers_max`. The broker has few producers of its own,
     /// and clients that have used up the limit must not stop queues and transforms.
-    pub fn set_of_broker(&mut self) {
+    pub fn exempt_from_producers_max(&mut self) {
         self.is_exempt_from_producers_max = true;
     }
 
@@ -138,14 +138,18 @@ impl<L: Send + 'static> ProduceSession<L> {
             position: self.slots.begin(tag, acks, sequence).await,
             slots: &self.slots,
             partition: None,
-            is_exempt_from_producers_max: self.is_exempt_from_producers_max || self.is_of_service,
+            is_exempt_from_producers_max: self.is_exempt_from_producers_max
+                || self.may_write_internal_topics,
             is_disarmed: false,
         };
         let client_id = self.client_id.as_str();
         let creator = (self.caller.as_ref()).map(|caller| TopicCreator { caller, client_id });
         let located = self.last_topic.locate(&self.broker, &to, creator).await;
         let proposed = match located {
-            Ok(located) if !self.is_of_service && self.broker.is_internal(&located.topic.topic) => {
+            Ok(located)
+                if !self.may_write_internal_topics
+                    && self.broker.is_internal(&located.topic.topic) =>
+            {
                 Err(ProduceBatchError::InternalTopic)
             }
             Ok(located) => {
@@ -176,7 +180,7 @@ impl<L: Send + 'static> ProduceSession<L> {
 
     /// Whether this broker is known to lead the partition with a valid lease. False may also mean unknown: only the
     /// cached topic of the last batch is checked, and any change to the broker's partitions clears that cache.
-    pub fn leads(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
+    pub fn is_known_to_lead(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
         let found = self.last_topic.find(topic, partition);
         found.is_some_and(|found| {
             let group = &found.partition.group;
@@ -186,7 +190,7 @@ impl<L: Send + 'static> ProduceSession<L> {
 
     /// The runtime of the partitions that most batches go to, once there is a clear majority. A batch that is submitted
     /// on that runtime need not wake another thread.
-    pub fn home(&self) -> Option<&Handle> {
+    pub fn preferred_runtime(&self) -> Option<&Handle> {
         self.affinity.core()
     }
 

@@ -411,7 +411,7 @@ async fn append(
     };
     let (mut session, mut results) = broker.produce_session::<()>();
     session.set_priority(priority);
-    session.is_of_service = true;
+    session.may_write_internal_topics = true;
     let submitting = async move {
         for [header, records] in parts.as_chunks().0 {
             let batch = Batch::join(header, records.clone())

@@ -65,7 +65,7 @@ async fn only_a_producer_that_is_new_to_its_partition_is_refused_also_after_a_re
 async fn the_brokers_own_producers_pass_the_limit() {
     let node = full(SimulatedDisk::new(1).mount()).await;
     let (mut session, mut results) = node.broker.produce_session();
-    session.set_of_broker();
+    session.exempt_from_producers_max();
     let topic = name("a");
     let mut taken = Vec::new();
     let submitted = session.submit(&topic, partition(0), of(3, 0), Acks::Quorum, ());

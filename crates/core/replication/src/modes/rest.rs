@@ -68,7 +68,7 @@ impl RaftWrite {
 impl RestGate {
     /// If the leader rests, ends the rest and queues the write, which the resting task then submits. That way a request
     /// for many partitions does not wait for each to wake. Otherwise returns the write.
-    pub(crate) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
+    pub(crate) fn queue_if_resting(&self, write: RaftWrite) -> Option<RaftWrite> {
         match &mut *self.waiting.lock() {
             None => return Some(write),
             Some(waiting) => {
@@ -80,7 +80,7 @@ impl RestGate {
     }
 
     /// Ends the rest, if there is one, and waits until the gate is open.
-    pub(super) async fn open(&self) {
+    pub(super) async fn end_rest(&self) {
         loop {
             let opened = self.opened.notified();
             match &*self.waiting.lock() {

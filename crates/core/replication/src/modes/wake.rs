@@ -24,7 +24,7 @@ impl Instances {
         // Claim first, or a sole replica would shut the new instance down again before this call gets hold of it.
         let _claim = self.uses.claim();
         self.ticks.end_enrolment();
-        self.rest_gate.open().await;
+        self.rest_gate.end_rest().await;
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
                 return Ok(in_use);

@@ -89,9 +89,9 @@ struct ScannedSegment {
     index: SparseIndex,
     file: Arc<dyn DiskFile>,
     /// Why the scan stopped, unless at zeros or the end of the file.
-    bad: Option<String>,
+    scan_error: Option<String>,
     /// The largest timestamp of the segment's first entry.
-    first_time: Option<Timestamp>,
+    first_batch_timestamp: Option<Timestamp>,
     /// The position of the recorded end in the file.
     recorded_position: Option<u64>,
 }
@@ -313,7 +313,7 @@ impl<'a> Recovery<'a> {
                     // The recorded end is above this segment, so the segment was sealed and must be valid to its last
                     // byte.
                     if summary.bytes != length {
-                        let reason = scanned.bad.unwrap_or_else(|| "zeros".to_owned());
+                        let reason = scanned.scan_error.unwrap_or_else(|| "zeros".to_owned());
                         let byte = summary.bytes;
                         let end = summary.end_index;
                         return Err(self.damaged_at(&name.log_file(), byte, reason, end));
@@ -326,7 +326,7 @@ impl<'a> Recovery<'a> {
                     let cut = scanned.file.set_length(summary.bytes);
                     cut.map_err(|error| self.io(error))?;
                     // A killed process may have left the segment unsynced.
-                    self.truncate_and_sync(
+                    self.truncate_and_make_durable(
                         &*scanned.file,
                         summary.bytes,
                         scanned.recorded_position,
@@ -364,7 +364,7 @@ impl<'a> Recovery<'a> {
         let recorded = self
             .recorded
             .map_or(LogIndex::ZERO, |recorded| recorded.index);
-        let mut first_time = None;
+        let mut first_batch_timestamp = None;
         let mut recorded_position = (recorded <= name.base_index).then_some(0);
         let interval = self.settings.index_interval_bytes;
         let walked = walk(
@@ -375,7 +375,7 @@ impl<'a> Recovery<'a> {
             ScanDepth::Batches,
             |at| {
                 index.count(&mut summary, &at.header, at.aborted(), interval);
-                first_time = first_time.or(Some(at.header.max_timestamp()));
+                first_batch_timestamp = first_batch_timestamp.or(Some(at.header.max_timestamp()));
                 if summary.end_index == recorded {
                     recorded_position = Some(summary.bytes);
                 }
@@ -395,8 +395,8 @@ impl<'a> Recovery<'a> {
             summary,
             index,
             file,
-            bad: walked.bad,
-            first_time,
+            scan_error: walked.bad,
+            first_batch_timestamp,
             recorded_position,
         })
     }
@@ -455,7 +455,7 @@ impl<'a> Recovery<'a> {
         last: Option<ScannedSegment>,
     ) -> Result<(LogMemoryState, LogWriter), OpenLogError> {
         let mut active = match last {
-            Some(scanned) => self.last_segment(scanned)?,
+            Some(scanned) => self.recover_last_segment(scanned)?,
             None => None,
         };
         let found = self.end.unwrap_or(EndPosition::ZERO);

@@ -220,7 +220,7 @@ impl Submitter {
         partition: PartitionIndex,
     ) -> Option<ForwardTarget> {
         let passer = self.passer.as_ref()?;
-        if self.session.leads(topic, partition) {
+        if self.session.is_known_to_lead(topic, partition) {
             return None;
         }
         // Auto-create the topic first: its leader may be remote. The submit reports any failure.

@@ -234,7 +234,7 @@ async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> Lea
     };
     let (mut session, mut results) = served.service.broker.produce_session::<()>();
     session.set_priority(priority);
-    session.set_of_broker();
+    session.exempt_from_producers_max();
     session.submit_to(to, batch, Acks::Quorum, ()).await;
     drop(session);
     let mut taken = Vec::new();

@@ -25,7 +25,7 @@ pub(super) type ResumedSegment = (ActiveSegment, Arc<dyn DiskFile>);
 impl Recovery<'_> {
     /// Cuts the torn tail and returns the segment to append to. Deletes the segment and returns `None` if it holds no
     /// valid batch.
-    pub(super) fn last_segment(
+    pub(super) fn recover_last_segment(
         &mut self,
         scanned: ScannedSegment,
     ) -> Result<Option<ResumedSegment>, OpenLogError> {
@@ -33,8 +33,8 @@ impl Recovery<'_> {
             mut summary,
             index,
             file,
-            bad,
-            first_time,
+            scan_error,
+            first_batch_timestamp,
             recorded_position,
         } = scanned;
         let recorded_index = self
@@ -43,14 +43,14 @@ impl Recovery<'_> {
         // A scan that stops below the recorded end has found damage. This holds even if the bad batch is already
         // purged, because the scan cannot reach the later entries, which may still be needed.
         if summary.end_index < recorded_index {
-            let reason = bad.unwrap_or_else(|| "zeros where a batch should be".to_owned());
+            let reason = scan_error.unwrap_or_else(|| "zeros where a batch should be".to_owned());
             let file = summary.name.log_file();
             return Err(self.damaged_at(&file, summary.bytes, reason, summary.end_index));
         }
         let path = self.path.join(summary.name.log_file());
         let after_zeros =
             || has_data_from(&*file, summary.bytes).then(|| "data after zeros".to_owned());
-        if let Some(reason) = bad.or_else(after_zeros) {
+        if let Some(reason) = scan_error.or_else(after_zeros) {
             tracing::warn!(file = %path.display(), byte = summary.bytes, offset = %summary.end_offset, reason, "cut a torn tail");
         }
         if summary.bytes == 0 {
@@ -59,13 +59,13 @@ impl Recovery<'_> {
             self.end = self.end.or(Some(summary.end()));
             return Ok(None);
         }
-        self.truncate_and_sync(&*file, summary.bytes, recorded_position)
+        self.truncate_and_make_durable(&*file, summary.bytes, recorded_position)
             .map_err(|error| self.io(error))?;
         self.end = Some(summary.end());
         let now = self.shared.clock.now();
         // The append times are lost. The first batch's timestamp stands in for the first append, or restarts could keep
         // an idle segment from being sealed. The last append counts as now, so that retention deletes nothing early.
-        summary.first_append = first_time.map(|first| first.min(now));
+        summary.first_append = first_batch_timestamp.map(|first| first.min(now));
         summary.last_append = Some(now);
         let segment = Arc::new(SegmentFile::new(self.path, summary.name, summary.bytes));
         segment.attach(file.clone());
@@ -80,7 +80,7 @@ impl Recovery<'_> {
     }
 
     /// Shortens the file to `end` bytes and makes them durable. Always syncs, because a killed process may not have.
-    pub(super) fn truncate_and_sync(
+    pub(super) fn truncate_and_make_durable(
         &self,
         file: &dyn DiskFile,
         end: u64,
