@@ -22,6 +22,18 @@ const FILES: [&str; 14] = [
     "strandline/v1/transform.proto",
 ];
 
+/// The unary calls in tonic's code, and their replacements. `src/unary.rs` says why.
+const UNARY_CALLS: [(&str, &str); 2] = [
+    (
+        "self.inner.unary(req, path, codec)",
+        "crate::unary::call(&mut self.inner, req, path, codec)",
+    ),
+    (
+        "grpc.unary(method, req)",
+        "crate::unary::serve(&mut grpc, method, req, max_decoding_message_size, max_encoding_message_size)",
+    ),
+];
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     // `cargo package` and `cargo vendor` copy the link's files. In a checkout without symbolic links it is a text file.
     let is_linked = Path::new("proto").is_dir();
@@ -39,5 +51,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .codec_path("crate::codec::BoundedCodec")
         .emit_rerun_if_changed(false)
         .compile_fds_with_config(descriptors, config)?;
-    Ok(())
+
+    let generated = out.join("strandline.v1.rs");
+    let mut code = fs::read_to_string(&generated)?;
+    for (call, replacement) in UNARY_CALLS {
+        assert!(code.contains(call), "tonic no longer generates `{call}`");
+        code = code.replace(call, replacement);
+    }
+    Ok(fs::write(generated, code)?)
 }

@@ -13,6 +13,7 @@ pub mod local;
 mod positions;
 mod reason;
 mod records;
+mod unary;
 
 pub use error::DOMAIN;
 pub use fields::{InvalidField, bytes, millis, offset, partition, producer_stamp, timestamp};
