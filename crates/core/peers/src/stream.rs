@@ -176,6 +176,10 @@ impl Incoming {
         }
     }
 
+    pub(crate) fn set_frame_bytes_max(&mut self, bytes: usize) {
+        self.messages.set_message_bytes_max(bytes);
+    }
+
     pub(crate) async fn next(&mut self) -> Result<PeerFrame, PeerStreamError> {
         let frame = self
             .messages

@@ -33,6 +33,11 @@ pub enum ReceiveError {
 }
 
 impl IncomingMessages {
+    /// Changes the limit for the messages that are still to be read.
+    pub fn set_message_bytes_max(&mut self, bytes: usize) {
+        self.parser.message_bytes_max = bytes;
+    }
+
     /// The messages that `parser` finds in `body`.
     pub fn new(body: Body, parser: MessageParser) -> Self {
         Self {

@@ -66,7 +66,7 @@ pub struct MessageParser {
     /// The beginning of a message that crosses parts.
     partial: BytesMut,
     is_in_message: bool,
-    message_bytes_max: usize,
+    pub(crate) message_bytes_max: usize,
     reserves_whole: bool,
 }
 

@@ -83,6 +83,8 @@ async fn serve(
     let closed = ClosedExchange::begin(shared, !is_plain, &hello);
     replies.send_control(PeerFrame::Hello(me));
     connection.gate.open();
+    // Only an admitted broker may send the largest frames.
+    incoming.set_frame_bytes_max(limits.incoming_bytes_max());
     let link = shared.record_hello(hello.clone());
     replies.count(link.counters.clone());
     link.inbound.fetch_add(1, Ordering::AcqRel);

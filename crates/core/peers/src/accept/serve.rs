@@ -202,7 +202,7 @@ impl Service<Request<Body>> for PeerConnectService {
         let limits = &self.0.settings.limits;
         // Allow twice the sender's own limit, because the sender may have abandoned requests that are still open here.
         let replies = Replies::new(2 * limits.queue_bytes_max);
-        let incoming = Incoming::new(request.into_body(), limits.incoming_bytes_max());
+        let incoming = Incoming::new(request.into_body(), limits.frame_bytes_max);
         let sent = ReplyStream {
             replies: replies.clone(),
             gather: HeartbeatTimer::new(limits.heartbeat_gather),
