@@ -8,7 +8,7 @@ use strandline_tests::harness::{
     Cluster, Flood, Running, TIMEOUT, eventually, lines_of, segment_files, strand, words,
 };
 
-use crate::lines::{numbered, produce};
+use crate::cluster::lines::{numbered, produce};
 
 const TOPIC: &str = "numbered";
 const ROUND: usize = 400;

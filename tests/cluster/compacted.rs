@@ -8,7 +8,7 @@ use std::process::Command;
 use serde_json::json;
 use strandline_tests::harness::{Cluster, TIMEOUT, eventually, get, run};
 
-use crate::released::{LAST_RELEASE, await_shown, start_with_last_as};
+use crate::cluster::released::{LAST_RELEASE, await_shown, start_with_last_as};
 
 const CREATE: &str = "topic create t --config cleanup.policy=compact";
 const CONSUME: &str = "consume t --from-beginning --until-end";

@@ -81,7 +81,7 @@ impl Client {
 #[test]
 fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     const NAME: &str =
-        "cut_off::kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers";
+        "cluster::cut_off::kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers";
     let Some((network, cluster)) = cluster_in_network(NAME) else {
         return;
     };
@@ -111,8 +111,7 @@ fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
 
 #[test]
 fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address() {
-    const NAME: &str =
-        "cut_off::strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address";
+    const NAME: &str = "cluster::cut_off::strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address";
     let Some((network, cluster)) = cluster_in_network(NAME) else {
         return;
     };
@@ -134,8 +133,7 @@ fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address()
 
 #[test]
 fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker() {
-    const NAME: &str =
-        "cut_off::a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker";
+    const NAME: &str = "cluster::cut_off::a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker";
     let Some((network, cluster)) = cluster_in_network(NAME) else {
         return;
     };
@@ -157,8 +155,7 @@ fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broke
 
 #[test]
 fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
-    const NAME: &str =
-        "cut_off::commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off";
+    const NAME: &str = "cluster::cut_off::commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off";
     let Some((network, cluster)) = cluster_in_network(NAME) else {
         return;
     };
@@ -204,7 +201,7 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
 
 #[test]
 fn producers_without_idempotence_leave_their_only_address() {
-    const NAME: &str = "cut_off::producers_without_idempotence_leave_their_only_address";
+    const NAME: &str = "cluster::cut_off::producers_without_idempotence_leave_their_only_address";
     let Some((network, mut cluster)) = cluster_in_network(NAME) else {
         return;
     };

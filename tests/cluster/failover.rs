@@ -6,7 +6,7 @@ use rpc::v1::FetchPartition;
 use strandline_tests::harness::{Api, Cluster, eventually};
 use tokio::runtime::Runtime;
 
-use crate::lines::{all_there, produce};
+use crate::cluster::lines::{all_there, produce};
 
 const TOPIC: &str = "survivor";
 

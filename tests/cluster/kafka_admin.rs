@@ -11,7 +11,7 @@ use kafka_wire::messages::incremental_alter_configs::{
 use strandline_tests::harness::kafka::{ask, metadata};
 use strandline_tests::harness::{Cluster, eventually};
 
-use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
+use crate::cluster::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
 
 const BROKER: i8 = 4;
 const THROTTLE: &str = "leader.replication.throttled.rate";

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use strandline_tests::harness::{Cluster, eventually};
 
-use crate::lines::produce;
+use crate::cluster::lines::produce;
 
 const TOPIC: &str = "measured";
 const PARTITIONS: u32 = 3;

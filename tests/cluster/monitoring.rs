@@ -6,7 +6,7 @@ mod members;
 use serde_json::{Value, json};
 use strandline_tests::harness::{Cluster, eventually};
 
-use crate::lines::produce;
+use crate::cluster::lines::produce;
 
 #[test]
 fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {

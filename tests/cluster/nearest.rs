@@ -9,7 +9,7 @@ use strandline_client::{BatchConsumer, BatchConsumerSettings, Client, TopicParti
 use strandline_tests::harness::kafka::{ask, ask_over, metadata};
 use strandline_tests::harness::{Cluster, TIMEOUT, eventually};
 
-use crate::lines::{numbered, produce};
+use crate::cluster::lines::{numbered, produce};
 
 const FETCHED: &str = "strandline_fetched_records_total";
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use strandline_tests::harness::{Cluster, eventually, free_port, strand, words};
 
-use crate::lines::{all_there, produce};
+use crate::cluster::lines::{all_there, produce};
 
 const TOPIC: &str = "orders";
 

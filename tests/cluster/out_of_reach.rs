@@ -6,8 +6,8 @@ use strandline_tests::harness::{
     Cluster, Location, Ran, TIMEOUT, command_exists, is_root, run, skip, strand_under,
 };
 
-use crate::lines::{all_there, numbered};
-use crate::names::with_hosts;
+use crate::cluster::lines::{all_there, numbered};
+use crate::cluster::names::with_hosts;
 
 const TOPIC: &str = "numbered";
 const NAME: &str = "strand-inside.test";

@@ -7,7 +7,7 @@ use strandline_tests::harness::{
     Cluster, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
-use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
+use crate::cluster::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
 
 const QUEUE: &str = "jobs";
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 use strandline_tests::harness::kafka::{self, ask};
 use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, words};
 
-use crate::lines::all_there;
-use crate::released::{LAST_RELEASE, await_shown};
+use crate::cluster::lines::all_there;
+use crate::cluster::released::{LAST_RELEASE, await_shown};
 
 const TOPIC: &str = "rolling";
 const KAFKA_TOPIC: &str = "over-kafka";

@@ -12,7 +12,9 @@ use strandline_tests::harness::{Cluster, eventually, kafka};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as};
+use crate::cluster::released::{
+    LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as,
+};
 
 #[test]
 fn transactions_wait_until_the_last_broker_is_upgraded() {

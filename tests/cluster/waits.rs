@@ -8,7 +8,7 @@ use rpc::{Reason, v1};
 
 use strandline_tests::harness::{Cluster, eventually, strand};
 
-use crate::lines::{all_there, produce};
+use crate::cluster::lines::{all_there, produce};
 use stage::{Fake, Strand};
 
 const TOPIC: &str = "orders";

@@ -19,7 +19,7 @@ use strandline_tests::harness::kafka::{self, ask};
 use strandline_tests::harness::{Api, Broker, batch_of, eventually, get};
 use tokio::runtime::Runtime;
 
-use crate::memory::peak_mebibytes;
+use crate::end_to_end::memory::peak_mebibytes;
 
 /// Budgets that are small enough to be used up quickly.
 const FLAGS: &str = "--request-bytes-max 32MiB --fetch-bytes-in-flight-max 64MiB --produce-bytes-in-flight-max 64MiB \

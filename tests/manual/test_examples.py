@@ -116,10 +116,11 @@ class Pages(Reader):
 
     def test_the_rust_client(self) -> None:
         produce, _documentation = commands("crates/clients/strandline-client/README.md")
-        if not (ROOT / "target/debug/examples/produce").exists():
+        examples = ROOT / os.environ.get("STRAND_TEST_EXAMPLES", "target/debug/examples")
+        if not (examples / "produce").exists():
             return list_skip("the Rust client's example", "`cargo test --workspace` has not built it")
         self.start_broker()
-        self.type(re.sub(r"cargo run -p strandline-client --example (\w+) --", rf"{ROOT}/target/debug/examples/\1", produce))
+        self.type(re.sub(r"cargo run -p strandline-client --example (\w+) --", rf"{examples}/\1", produce))
         self.type("strand consume readings --from-beginning --max 1000")
 
     def test_upgrades(self) -> None:

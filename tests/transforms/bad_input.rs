@@ -5,7 +5,7 @@ use rpc::v1::{PutTransformRequest, TransformSpec, TransformStart};
 use serde_json::json;
 use strandline_tests::harness::{Broker, eventually, get};
 
-use crate::stage::{Stage, assert_refused, broker, header, workers_of};
+use crate::transforms::stage::{Stage, assert_refused, broker, header, workers_of};
 
 #[test]
 fn a_bad_definition_is_refused_and_creates_nothing() {

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use strandline_tests::harness::Broker;
 
-use crate::pages::{example, run_example};
-use crate::stage::{Stage, assert_refused, broker, header, parsed};
+use crate::transforms::pages::{example, run_example};
+use crate::transforms::stage::{Stage, assert_refused, broker, header, parsed};
 
 const PAGE: &str = include_str!("../../docs/use/change-data-capture.md");
 const SOURCE: &str = "shop.public.customers";

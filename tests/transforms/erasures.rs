@@ -2,7 +2,7 @@
 
 use strandline_tests::harness::SecuredBroker;
 
-use crate::stage::{RECORD_TIME, Stage, broker};
+use crate::transforms::stage::{RECORD_TIME, Stage, broker};
 
 const CREATE: &str = "topic create in --partitions 1 --config cleanup.policy=compact";
 

@@ -7,7 +7,7 @@ use strandline_tests::harness::{
     skip,
 };
 
-use crate::stage::{RECORD_TIME, Stage, assert_refused, broker};
+use crate::transforms::stage::{RECORD_TIME, Stage, assert_refused, broker};
 
 #[test]
 fn reading_errors_needs_read_on_the_source_also_after_the_transform() {

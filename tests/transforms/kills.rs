@@ -10,7 +10,7 @@ use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, Turn, eventually, example_binary};
 use strandline_tests::transforms::TransformLoad;
 
-use crate::stage::{RECORD_TIME, Stage, workers_of};
+use crate::transforms::stage::{RECORD_TIME, Stage, workers_of};
 
 /// One more than the replicas.
 const BROKERS: u32 = 4;
@@ -25,7 +25,7 @@ fn each_input_is_among_the_outputs_or_the_errors_once() {
 }
 
 #[test]
-#[ignore = "run by `.ci/full rust`"]
+#[ignore = "long"]
 fn a_planted_list_that_ignores_its_mark_is_found() {
     assert_eq!(
         wrong_places(2 * BROKERS, Some(&example_binary("static_strand"))),

@@ -3,7 +3,7 @@
 use serde_json::json;
 use strandline_tests::harness::{Broker, eventually, get};
 
-use crate::stage::{RECORD_TIME, Stage, assert_refused, broker, header};
+use crate::transforms::stage::{RECORD_TIME, Stage, assert_refused, broker, header};
 
 #[test]
 fn a_preview_shows_the_last_records_and_changes_nothing() {

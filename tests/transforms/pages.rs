@@ -8,7 +8,7 @@ use strandline_tests::harness::{
     AmqpClient, Broker, Ran, TIMEOUT, command_exists, log_files, run, skip, strand_binary,
 };
 
-use crate::stage::{ORDER, Stage, broker, jq, parsed};
+use crate::transforms::stage::{ORDER, Stage, broker, jq, parsed};
 
 const TRANSFORMS: &str = include_str!("../../docs/use/transforms.md");
 const SCHEMAS: &str = include_str!("../../docs/use/schemas.md");

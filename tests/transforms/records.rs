@@ -6,7 +6,7 @@ use strandline_tests::harness::{
     AmqpClient, Broker, QueueCalls, SecretFiles, eventually, numbered,
 };
 
-use crate::stage::{ORDER, Stage, assert_refused, broker, header, parsed};
+use crate::transforms::stage::{ORDER, Stage, assert_refused, broker, header, parsed};
 
 #[test]
 fn an_output_has_all_but_the_value_of_its_input() {

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use strandline_tests::harness::{Broker, get, segment_files, strand};
 
-use crate::stage::{ORDER, Stage, assert_refused, broker};
+use crate::transforms::stage::{ORDER, Stage, assert_refused, broker};
 
 #[test]
 fn a_schema_with_its_references_inside_is_found_and_served() {
@@ -196,6 +196,6 @@ fn read(broker: &Broker, path: &str) -> Value {
 }
 
 fn post(broker: &Broker, path: &str, body: &Value) -> Value {
-    let answer = crate::schemas::post(broker, path, &body.to_string());
+    let answer = crate::transforms::schemas::post(broker, path, &body.to_string());
     answer.split_once("\r\n\r\n").unwrap().1.parse().unwrap()
 }

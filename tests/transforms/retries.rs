@@ -3,7 +3,7 @@
 use serde_json::json;
 use strandline_tests::harness::Broker;
 
-use crate::stage::{Stage, broker, header};
+use crate::transforms::stage::{Stage, broker, header};
 
 /// The transform `t` has written these lines of `in` to the compacted `table`, and to `log`. Strings have failed.
 fn transformed(source_policy: &str, lines: &str) -> Broker {

@@ -2,7 +2,7 @@
 
 use strandline_tests::harness::{SecuredBroker, get_as};
 
-use crate::stage::{ORDER, RECORD_TIME, Stage, assert_refused};
+use crate::transforms::stage::{ORDER, RECORD_TIME, Stage, assert_refused};
 
 #[test]
 fn a_transform_needs_each_right_of_its_owner_while_it_runs() {

@@ -4,7 +4,7 @@ use rustix::process::getpriority_process;
 use serde_json::json;
 use strandline_tests::harness::SecretFiles;
 
-use crate::stage::{ORDER, Stage, assert_refused, broker, header, workers_of};
+use crate::transforms::stage::{ORDER, Stage, assert_refused, broker, header, workers_of};
 
 #[test]
 fn a_files_format_is_found_whatever_its_form_and_name() {

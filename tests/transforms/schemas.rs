@@ -12,7 +12,7 @@ use strandline_tests::harness::{
 };
 use tonic::Code;
 
-use crate::stage::{ORDER, Stage, assert_refused, broker, workers_of};
+use crate::transforms::stage::{ORDER, Stage, assert_refused, broker, workers_of};
 
 #[test]
 fn an_incompatible_version_is_refused_by_its_field_and_no_id_returns() {

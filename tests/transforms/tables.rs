@@ -5,7 +5,7 @@ use model::{Clock, SystemClock};
 use serde_json::Value;
 use strandline_tests::harness::{Broker, kafka};
 
-use crate::stage::{Stage, broker};
+use crate::transforms::stage::{Stage, broker};
 
 /// A topic in which ann moves from eu to us, and then becomes inactive.
 fn users() -> Broker {

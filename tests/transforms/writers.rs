@@ -5,7 +5,7 @@ use strandline_client::{
 };
 use strandline_tests::harness::{Broker, eventually};
 
-use crate::stage::{Stage, broker};
+use crate::transforms::stage::{Stage, broker};
 
 /// `in` and `out` are compacted, and a filter has copied ann's first value.
 fn filtering() -> Broker {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use strandline_tests::harness::{AmqpClient, Cluster, TIMEOUT, eventually, get, kafka};
 
 use super::members::{join_classic, join_consumer, join_share, leave_share};
-use crate::lines::numbered;
+use crate::cluster::lines::numbered;
 
 /// A queue's name that would reverse and clear a terminal, and how it must appear.
 const HOSTILE: [&str; 2] = ["a\u{202e}b\u{1b}[2J", r"a\u{202e}b\u{1b}[2J"];

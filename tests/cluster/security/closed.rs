@@ -9,7 +9,7 @@ use rpc::v1::Error;
 use strandline_tests::harness::{Cluster, Login, batch_of, eventually, new_cluster_key};
 
 use super::{ClosedCluster, add_app, admin, catch_up};
-use crate::lines::{all_there, produce};
+use crate::cluster::lines::{all_there, produce};
 
 const TOPIC: &str = "orders";
 

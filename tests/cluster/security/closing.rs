@@ -8,7 +8,7 @@ use strandline_tests::harness::{Cluster, Login, SecretFiles, eventually, kafka, 
 
 use super::load::{Load, TOPIC};
 use super::{add_app, admin, assert_app_was_never_refused, report};
-use crate::released::LAST_RELEASE;
+use crate::cluster::released::LAST_RELEASE;
 
 #[test]
 fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {

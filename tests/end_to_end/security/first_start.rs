@@ -59,7 +59,7 @@ fn assert_closed(secured: &SecuredBroker) {
 
 #[test]
 fn beyond_loopback_a_new_directory_is_refused_without_a_key_and_an_existing_one_only_warns() {
-    const NAME: &str = "security::first_start::\
+    const NAME: &str = "end_to_end::security::first_start::\
                         beyond_loopback_a_new_directory_is_refused_without_a_key_and_an_existing_one_only_warns";
     // In a network of its own, so that no other machine can reach the open broker.
     let network = match Network::inside(NAME, 1) {

@@ -14,7 +14,6 @@ use super::{BROKERS, FLAGS, KafkaTransport, create_topics, settings};
 macro_rules! found {
     ($($name:ident: $bug:ident by $($rule:literal)+,)*) => {
         $(#[test]
-        #[ignore = "run by `.ci/full rust`"]
         fn $name() {
             let rules = BTreeSet::from([$($rule),+]);
             let broken = broken_rules(stringify!($bug), &rules, 3 * TIMEOUT);
@@ -34,7 +33,6 @@ found! {
 }
 
 #[test]
-#[ignore = "run by `.ci/full rust`"]
 fn no_rule_is_broken_without_a_bug() {
     assert_eq!(broken_rules("none", &(1..=8).collect(), TIMEOUT), [].into());
 }

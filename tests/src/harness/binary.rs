@@ -22,7 +22,7 @@ pub fn runs_shipped_binary() -> bool {
     std::env::var_os("STRAND_SHIPPED_BINARY").is_some_and(|shipped| shipped == strand_binary())
 }
 
-/// A dynamically linked `strand` of the test's profile. Except for `test`, `deploy/image/build-static` leaves a static
+/// A dynamically linked `strand` of the test's profile. Except for `test` and `long`, `deploy/image/build-static` leaves a static
 /// one in its place.
 pub(super) fn linked_binary() -> PathBuf {
     built("", "strand", |binary| {

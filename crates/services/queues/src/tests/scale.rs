@@ -61,15 +61,21 @@ fn overdue_timers_take_several_commands_and_nothing_is_late_meanwhile() {
 #[cfg(target_os = "linux")]
 #[test]
 fn memory_stays_within_its_bounds() {
-    let output = run_alone("tests::scale::measure_memory", &[]);
+    // Other tests would add to the memory of this process, so a child process measures.
+    const ALONE: &str = "STRAND_TEST_ALONE";
+    if std::env::var_os(ALONE).is_some() {
+        return measure_memory();
+    }
+    let output = run_alone(
+        "tests::scale::memory_stays_within_its_bounds",
+        &[(ALONE, "1")],
+    );
     let printed = String::from_utf8_lossy(&output.stdout);
     println!("{printed}");
     assert!(printed.contains("1 passed"), "{output:?}");
 }
 
 #[cfg(target_os = "linux")]
-#[test]
-#[ignore = "measures the whole process, so another test runs it alone"]
 fn measure_memory() {
     let mut log = TestLog::list(|_| {});
     log.is_unchecked = true;

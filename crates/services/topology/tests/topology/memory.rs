@@ -9,10 +9,18 @@ use crate::fixture::*;
 /// Enough that a huge page of 2 MiB changes the result little.
 const COUNT: usize = 100_000;
 
+/// Set in the child process that measures. Other tests would add to the memory of this one.
+const ALONE: &str = "STRAND_TEST_ALONE";
+
 #[test]
 fn memory_stays_within_its_bounds() {
+    if std::env::var_os(ALONE).is_some() {
+        return measure();
+    }
     let output = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "memory::measure", "--ignored", "--nocapture"])
+        .args(["--exact", "memory::memory_stays_within_its_bounds"])
+        .args(["--include-ignored", "--nocapture"])
+        .env(ALONE, "1")
         .output()
         .unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
@@ -20,8 +28,6 @@ fn memory_stays_within_its_bounds() {
     assert!(printed.contains("1 passed"), "{output:?}");
 }
 
-#[test]
-#[ignore = "measures the whole process, so another test runs it alone"]
 fn measure() {
     let mut topology = Topology::default();
     let of_queue = growth(|number| drop(topology.add_queue(&format!("queue-{number}"), &[])));

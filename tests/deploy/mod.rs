@@ -3,8 +3,6 @@
 //! There is no container engine in a test run; Linux primitives create the same environment. They need root, and
 //! `STRAND_STATIC_BINARY`: `deploy/image/build-static test target/static` builds one.
 
-#![allow(clippy::expect_used, clippy::unwrap_used)]
-
 mod empty_root;
 mod name_server;
 

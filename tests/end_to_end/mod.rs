@@ -4,8 +4,6 @@
 //! with more files to send through), `STRAND_TEST_SEED` (the seed that a failed run printed), `STRAND_TEST_BINARY`
 //! (another `strand` to test, such as a release build).
 
-#![allow(clippy::expect_used, clippy::unwrap_used)]
-
 mod bad_input;
 mod command_line;
 mod damage;

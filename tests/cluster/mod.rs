@@ -2,8 +2,6 @@
 //!
 //! `STRAND_TEST_SEED` is the seed that a failed run printed, `STRAND_TEST_BINARY` another `strand` to test.
 
-#![allow(clippy::expect_used, clippy::unwrap_used)]
-
 mod catching_up;
 mod clients;
 mod compacted;

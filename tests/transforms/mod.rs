@@ -3,8 +3,6 @@
 //! `STRAND_TRANSFORM_KILLS` sets how many brokers and workers [`kills`] ends, and `STRAND_LOG_FILES` names a directory with
 //! more logs for [`pages`].
 
-#![allow(clippy::expect_used, clippy::unwrap_used)]
-
 mod bad_input;
 mod changes;
 mod erasures;
