@@ -13,8 +13,6 @@ enter_cache() {
   local wanted=0 cache=${XDG_CACHE_HOME:-${HOME:-}/.cache}/strandline-ci
   [ "${CI:-}" != true ] || wanted=1
   [ "${STRAND_CI_CACHE:-$wanted}" = 1 ] || return 0
-  # Nobody debugs these builds, and incremental ones cost time and disk space. One unit optimises each inline function once.
-  export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_CODEGEN_UNITS=1
   if ! { [ -e .git ] && mkdir -p "$cache" && exec 9>"$cache/lock" && flock --nonblock 9; }; then
     echo "ci: running without $cache: it is in use or not writable, or this is no git clone"
     return

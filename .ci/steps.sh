@@ -6,15 +6,18 @@ source tests/scripts/suite.sh
 
 DENY_VERSION=0.19.0
 
-# The argument that chooses a suite's part.
-part=()
-[ "${tier:-}" = full ] || part=(--short)
+# The argument that chooses a suite's part, the profile of the tests, and where cargo puts them.
+if [ "${tier:-}" = full ]; then
+  part=() profile=long built=target/long
+else
+  part=(--short) profile=test built=target/debug
+fi
 
 # The steps that must have passed before a step can run.
 needs_of() {
   case $1 in
     static) echo build ;;
-    rust | kubernetes) echo build static ;;
+    rust | faults | kubernetes) echo build static ;;
     release) echo build static dist ;;
     installed) echo dist ;;
     clients | amqp | console | deployment | manual) echo install build static ;;
@@ -85,20 +88,20 @@ check_types() {
 step_build() {
   # Only .ci/full builds the fuzz targets, whose lock file must follow the crates' dependencies.
   cargo update --workspace --locked --manifest-path tests/fuzz/Cargo.toml
-  cargo test --workspace --locked --no-run
+  cargo test --workspace --profile $profile --locked --no-run
   touch target/tests-built
 }
 
 # A static binary, linked from the libraries of the test build. Every test of a whole broker runs it.
 step_static() {
-  deploy/image/build-static test target/static
+  deploy/image/build-static $profile target/static
   # A copy, because a test that builds what it lacks may replace it.
-  cp target/debug/checker target/static/checker
+  cp $built/checker target/static/checker
 }
 
 # In a directory of its own, so that it does not wait for the lock of the tests' build.
 step_clippy() {
-  nice -n 19 cargo clippy --workspace --all-targets --features grpc-admin/fuzzing --target-dir target/clippy -- -D warnings
+  nice -n 19 cargo clippy --workspace --all-targets --test '*' --features grpc-admin/fuzzing --target-dir target/clippy -- -D warnings
   # Every other step has the features of the tests. This is what the README's first command compiles.
   nice -n 19 cargo clippy --package strandline --target-dir target/clippy -- -D warnings
 }
@@ -129,18 +132,27 @@ step_manual() {
   tests/manual/run
 }
 
-# The README's second command.
+# The README's second command. .ci/full adds the tests that are marked as long.
 step_rust() {
   # Programs are compared with this version's results. Without it, those tests report that they are skipped.
   ensure_tool jq jq=1.8.2 || true
   prepare_tests
-  lengthen_tests
-  alone cargo test --workspace --no-fail-fast
-  [ "$tier" != full ] || alone cargo test --workspace --test faults --test transforms planted -- --ignored
-  if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
+  if [ "$tier" = full ]; then
+    lengthen_tests
+    alone cargo test --workspace --no-fail-fast --profile $profile -- --include-ignored
+  else
+    alone cargo test --workspace --no-fail-fast
+  fi
+  if find $built/deps -name '*.rlib' -newer target/tests-built | grep .; then
     echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
     return 1
   fi
+}
+
+step_faults() {
+  prepare_tests
+  lengthen_tests
+  alone cargo test --workspace --no-fail-fast --profile $profile --test faults --test scale
 }
 
 # In this machine's network: it makes namespaces of its own.
@@ -169,7 +181,8 @@ step_release() {
   local shipped=$root/target/shipped/strand
   export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
   export STRAND_TRANSFORM_KILLS=100
-  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test scale --test deploy --test transforms
+  alone cargo test --workspace --no-fail-fast --profile $profile --test brokers --test faults --test scale \
+    -- --include-ignored --skip planted
 }
 
 step_fuzz() {
@@ -200,11 +213,10 @@ prepare_tests() {
   forbid_needless_skips
   local static=$root/target/static
   export STRAND=$static/strand STRAND_TEST_BINARY=$static/strand STRAND_STATIC_BINARY=$static/strand
-  export STRAND_TEST_CHECKER=$static/checker
+  export STRAND_TEST_CHECKER=$static/checker STRAND_TEST_EXAMPLES=$root/$built/examples
 }
 
-# .ci/full runs enough seeds to check the simulation's coverage, and every fault twice.
+# Enough seeds to check the simulation's coverage, and every fault twice.
 lengthen_tests() {
-  [ "$tier" = full ] || return 0
   export STRAND_SIM_COVER=1 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300 STRAND_TEST_FULL_DISKS=all
 }
