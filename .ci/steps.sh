@@ -101,7 +101,9 @@ step_static() {
 
 # In a directory of its own, so that it does not wait for the lock of the tests' build.
 step_clippy() {
-  nice -n 19 cargo clippy --workspace --all-targets --test '*' --features grpc-admin/fuzzing --target-dir target/clippy -- -D warnings
+  nice -n 19 cargo clippy --workspace --all-targets --features grpc-admin/fuzzing --target-dir target/clippy -- -D warnings
+  # `--all-targets` leaves out the suites that have `test = false`.
+  nice -n 19 cargo clippy --workspace --test faults --test scale --features grpc-admin/fuzzing --target-dir target/clippy -- -D warnings
   # Every other step has the features of the tests. This is what the README's first command compiles.
   nice -n 19 cargo clippy --package strandline --target-dir target/clippy -- -D warnings
 }

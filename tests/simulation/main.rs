@@ -2,11 +2,13 @@
 //! from a seed.
 //!
 //! ```text
-//! cargo test -p strandline-tests --test simulation                             a few seeds of each kind
-//! STRAND_SIM_COVER=1 cargo test -p strandline-tests --test simulation          enough to meet every fault and action
-//! .ci/long seeds 1000 whole_brokers                                            many, in an optimised build
-//! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
-//! cargo test -p strandline-tests --test simulation planted -- --nocapture      the bugs that it must find, and by which seed
+//! sim() { cargo test --profile long -p strandline-tests --test simulation -- --include-ignored --nocapture "$@"; }
+//!
+//! sim                                   a few seeds of each kind
+//! STRAND_SIM_COVER=1 sim                enough to meet every fault and action
+//! STRAND_SIM_SEED=17 sim every_fault    one seed, with its whole trace
+//! sim planted                           the bugs that it must find, and by which seed
+//! .ci/long seeds 1000 whole_brokers     many seeds, in an optimised build
 //! ```
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]

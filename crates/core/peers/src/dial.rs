@@ -171,14 +171,17 @@ async fn shake_hands(
             response.headers().get("grpc-message")
         )));
     }
-    let mut incoming = Incoming::new(response.into_body(), limits.incoming_bytes_max());
+    let mut incoming = Incoming::new(response.into_body(), limits.frame_bytes_max);
     match incoming.next().await {
-        Ok(PeerFrame::Hello(hello)) => Ok(Dialled {
-            hello,
-            incoming,
-            channel,
-            is_encrypted,
-        }),
+        Ok(PeerFrame::Hello(hello)) => {
+            incoming.set_frame_bytes_max(limits.incoming_bytes_max());
+            Ok(Dialled {
+                hello,
+                incoming,
+                channel,
+                is_encrypted,
+            })
+        }
         Ok(PeerFrame::Refusal { reason }) => Err(PeerDialError::Refused {
             address: address.to_owned(),
             reason,

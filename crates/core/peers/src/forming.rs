@@ -140,7 +140,7 @@ impl ClusterBootstrap {
         }
     }
 
-    /// The persisted membership status.
+    /// The membership status once all returned actions are performed.
     pub fn status(&self) -> MembershipStatus {
         self.me.status
     }

@@ -65,8 +65,8 @@ pub struct PeerLimits {
     /// Bytes of one group's requests to one peer that are queued or unanswered, so that one group cannot fill the
     /// queue. Default 16 MiB.
     pub group_bytes_max: usize,
-    /// The largest request or reply. Default 20 MiB: a 16 MiB message plus overhead. A frame with a log's entries may
-    /// exceed this limit to hold the largest batch.
+    /// The largest request or reply. Default 20 MiB: a 16 MiB message plus overhead. A frame that can carry batches may
+    /// exceed this limit to hold the largest one.
     pub frame_bytes_max: usize,
     /// Batching delay for heartbeats. Default 5 ms.
     pub heartbeat_gather: Duration,
@@ -97,8 +97,11 @@ impl PeerLimits {
     /// The largest request of this kind, or reply to one, that may be sent to `peer`. An older broker gets no large
     /// frame, because it would close the stream and so fail the requests of all groups.
     pub(crate) fn outgoing_bytes_max(&self, kind: RequestKind, peer: &Hello) -> usize {
-        let has_entries = matches!(kind, RequestKind::Append | RequestKind::ReadEntries);
-        if has_entries && peer.metadata_format >= LARGE_FRAME_METADATA_FORMAT {
+        let carries_batches = matches!(
+            kind,
+            RequestKind::Append | RequestKind::ReadEntries | RequestKind::Service
+        );
+        if carries_batches && peer.metadata_format >= LARGE_FRAME_METADATA_FORMAT {
             self.incoming_bytes_max()
         } else {
             self.frame_bytes_max

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use strandline_client::{AmqpEnvelope, AmqpTable, QueueMessage};
+use strandline_client::{AmqpEnvelope, QueueMessage};
 
 use crate::consume::format::ContentsJson;
 use crate::failure::CliError;
@@ -11,16 +11,9 @@ use crate::output::write_json;
 /// How much of a body a table shows.
 const PREVIEW_BYTES: usize = 200;
 
-/// Converts AMQP headers to JSON. The caller passes the function of `definitions`, which this crate must not depend on.
-pub type HeadersToJson = fn(&AmqpTable) -> Value;
-
 /// Writes a message as a line of JSON. `state` is an object with the command's own fields.
-pub fn write_message_json(
-    message: &QueueMessage,
-    state: Value,
-    headers_to_json: HeadersToJson,
-) -> Result<(), CliError> {
-    write_json(&QueueMessageJson::of(message, state, headers_to_json))
+pub fn write_message_json(message: &QueueMessage, state: Value) -> Result<(), CliError> {
+    write_json(&QueueMessageJson::of(message, state))
 }
 
 #[derive(Serialize)]
@@ -37,11 +30,7 @@ pub(super) struct QueueMessageJson<'a> {
 
 impl<'a> QueueMessageJson<'a> {
     /// `state` is an object with the fields of the lease or the death.
-    pub(super) fn of(
-        message: &'a QueueMessage,
-        state: Value,
-        headers_to_json: HeadersToJson,
-    ) -> Self {
+    pub(super) fn of(message: &'a QueueMessage, state: Value) -> Self {
         Self {
             id: &message.id,
             state,
@@ -51,20 +40,17 @@ impl<'a> QueueMessageJson<'a> {
                 message.value.as_ref(),
                 &message.headers,
             ),
-            amqp: message
-                .amqp
-                .as_ref()
-                .map(|envelope| envelope_json(envelope, headers_to_json)),
+            amqp: message.amqp.as_ref().map(envelope_json),
         }
     }
 }
 
-fn envelope_json(envelope: &AmqpEnvelope, headers_to_json: HeadersToJson) -> Value {
+fn envelope_json(envelope: &AmqpEnvelope) -> Value {
     let properties = &envelope.properties;
     let mut shown = json!({
         "exchange": envelope.exchange,
         "routing_key": envelope.routing_key,
-        "headers": headers_to_json(&properties.headers),
+        "headers": definitions::table::to_json(&properties.headers),
         "content_type": properties.content_type,
         "content_encoding": properties.content_encoding,
         "delivery_mode": properties.delivery_mode,

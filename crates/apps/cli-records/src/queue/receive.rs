@@ -9,7 +9,7 @@ use readable::millis_of;
 use serde_json::json;
 use strandline_client::{Admin, LeasedMessage, TakeOptions, WorkQueue};
 
-use super::message::{HeadersToJson, QueueMessageJson, body, preview};
+use super::message::{QueueMessageJson, body, preview};
 use crate::consume::sink::Sink;
 use crate::failure::CliError;
 use crate::output::{notice, table_text};
@@ -67,27 +67,25 @@ enum LeasedFormat {
     Table,
     Lines,
     Bodies,
-    Json(HeadersToJson),
+    Json,
 }
 
 /// Runs `strand queue receive`.
 pub fn run<'a>(
     args: ReceiveMessagesArgs,
-    headers_to_json: HeadersToJson,
     admin: &'a Admin,
     session: &'a CliSession,
 ) -> CommandFuture<'a> {
-    Box::pin(receive(args, headers_to_json, admin, session))
+    Box::pin(receive(args, admin, session))
 }
 
 async fn receive(
     args: ReceiveMessagesArgs,
-    headers_to_json: HeadersToJson,
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
     let format = if session.json() {
-        LeasedFormat::Json(headers_to_json)
+        LeasedFormat::Json
     } else if args.ack {
         LeasedFormat::Bodies
     } else if io::stdout().is_terminal() && !args.follow {
@@ -191,9 +189,7 @@ fn render(messages: &[LeasedMessage], format: LeasedFormat) -> (Vec<u8>, usize) 
         LeasedFormat::Bodies => &|out: &mut Vec<u8>, leased: &LeasedMessage| {
             out.extend_from_slice(body(&leased.message))
         },
-        LeasedFormat::Json(headers_to_json) => {
-            &move |out: &mut Vec<u8>, leased: &LeasedMessage| put_json(out, leased, headers_to_json)
-        }
+        LeasedFormat::Json => &put_json,
     };
     let (mut out, mut last) = (Vec::new(), 0);
     for leased in messages {
@@ -227,7 +223,7 @@ fn put_line(out: &mut Vec<u8>, leased: &LeasedMessage) {
     }
 }
 
-fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage, headers_to_json: HeadersToJson) {
+fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage) {
     let state = json!({
         "lease": leased.lease,
         "lease_left_ms": millis_of(leased.lease_left),
@@ -235,10 +231,6 @@ fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage, headers_to_json: HeadersT
         "redelivered": leased.is_redelivered,
     });
     // Writing text and numbers to memory cannot fail.
-    let json = serde_json::to_string(&QueueMessageJson::of(
-        &leased.message,
-        state,
-        headers_to_json,
-    ));
+    let json = serde_json::to_string(&QueueMessageJson::of(&leased.message, state));
     out.extend_from_slice(readable::visible_json(&json.unwrap_or_default()).as_bytes());
 }

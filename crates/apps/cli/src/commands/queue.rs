@@ -17,8 +17,6 @@ use cli_records::queue::{receive, send, work};
 use cli_records::session::CliSession;
 use strandline_client::Admin;
 
-use crate::amqp_table;
-
 const AFTER_HELP: &str = "\
 A message is held by one worker at a time, under a lease, until it is acknowledged. If the lease ends first, the message \
 returns to the queue. AMQP clients see the same queues.
@@ -97,9 +95,7 @@ pub(crate) async fn run(command: QueueCliCommand, session: &CliSession) -> Resul
         QueueCliAction::Delete(args) => delete::delete(args, admin, session).await,
         QueueCliAction::Purge(args) => delete::purge(args, admin, session).await,
         QueueCliAction::Send(args) => send::run(args, admin, session).await,
-        QueueCliAction::Receive(args) => {
-            receive::run(args, amqp_table::to_json, admin, session).await
-        }
+        QueueCliAction::Receive(args) => receive::run(args, admin, session).await,
         QueueCliAction::Work(args) => work::run(args, admin, session).await,
         QueueCliAction::Ack(args) => {
             settle::run(args, LeaseRequest::Acknowledge, admin, session).await

@@ -5,6 +5,9 @@ use thiserror::Error;
 
 use super::{COPIED_BYTES_MAX, PREFIX_BYTES};
 
+/// The parser does not keep the buffer of a larger message for the next one.
+const REUSED_BYTES_MAX: usize = 16 << 20;
+
 /// Tracks message boundaries in a stream. Buffers only an incomplete prefix.
 ///
 /// It stops after each prefix, so that the caller can reserve memory for the message before accepting more bytes.
@@ -139,7 +142,10 @@ impl MessageParser {
         }
         self.partial.extend_from_slice(&content);
         self.is_in_message = !is_complete;
-        Ok(is_complete.then(|| self.partial.split().freeze()))
+        Ok(is_complete.then(|| match self.partial.len() {
+            ..=REUSED_BYTES_MAX => self.partial.split().freeze(),
+            _ => std::mem::take(&mut self.partial).freeze(),
+        }))
     }
 
     /// Checks that the stream is at a message boundary.

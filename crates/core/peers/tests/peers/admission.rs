@@ -271,13 +271,13 @@ pub(crate) async fn call(
     called.await
 }
 
-/// Answers `ReadEntries` with its batch, and any other request with an empty reply.
+/// Answers `ReadEntries` and `Service` with its batch, and any other request with an empty reply.
 struct Lender(Bytes);
 
 impl GroupInbox for Lender {
     fn deliver(&self, _from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
         let entries = match request.kind {
-            RequestKind::ReadEntries => vec![self.0.clone()],
+            RequestKind::ReadEntries | RequestKind::Service => vec![self.0.clone()],
             _ => Vec::new(),
         };
         let head = Bytes::new();
@@ -314,7 +314,8 @@ async fn entries_above_the_frame_limit_are_sent_only_to_a_broker_that_reads_them
             Err(error) => Err(error),
         };
         let read = call(&first, 1, RequestKind::ReadEntries).await;
-        for outcome in [appended, read] {
+        let read_by_service = call(&first, 1, RequestKind::Service).await;
+        for outcome in [appended, read, read_by_service] {
             match outcome {
                 Ok(_) => assert!(is_sent),
                 Err(PeerCallError::TooLarge { .. }) => assert!(!is_sent),

@@ -9,7 +9,6 @@ use readable::format_millis;
 use serde_json::json;
 use strandline_client::{Admin, DeadMessage, WorkQueue};
 
-use crate::amqp_table;
 use crate::confirm::require_confirmation;
 use crate::waiting::answered;
 
@@ -168,7 +167,7 @@ async fn list(queue: &WorkQueue, max: Option<u64>, session: &CliSession) -> Resu
 
 fn write_dead_json(dead: &DeadMessage) -> Result<(), CliError> {
     let state = json!({"reason": dead.reason, "attempts": dead.attempts, "died_at": dead.died_at.as_millis()});
-    write_message_json(&dead.message, state, amqp_table::to_json)
+    write_message_json(&dead.message, state)
 }
 
 fn row(dead: &DeadMessage) -> [String; 5] {

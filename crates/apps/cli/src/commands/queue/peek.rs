@@ -9,7 +9,6 @@ use readable::format_millis;
 use serde_json::json;
 use strandline_client::{Admin, PeekState, Timestamp};
 
-use crate::amqp_table;
 use crate::arguments::one_of;
 use crate::waiting::answered;
 
@@ -64,7 +63,7 @@ pub(super) async fn run(
             if session.json() {
                 let state =
                     json!({"priority": one.priority, "attempts": one.attempts, "until": until});
-                write_message_json(&one.message, state, amqp_table::to_json)?;
+                write_message_json(&one.message, state)?;
                 continue;
             }
             rows.push([
