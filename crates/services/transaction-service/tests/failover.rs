@@ -162,8 +162,13 @@ async fn a_call_for_markers_and_its_reply_keep_their_bytes() {
         bodies: Vec::new(),
     };
     let wait = Duration::from_secs(10);
-    let queued = (broker.replication()).call_service(broker.replica(), request, wait);
-    let reply = queued.await.unwrap().await.unwrap();
+    // A background task registers the service.
+    let reply = eventually_some("the service answers", async || {
+        let replication = broker.replication();
+        let queued = replication.call_service(broker.replica(), request.clone(), wait);
+        queued.await.ok()?.await.ok()
+    })
+    .await;
     // Format 16; one result: `Err` with a text of 34 bytes.
     let expected = b"\x10\x01\x01\x22its leader does not know the topic";
     assert_eq!(reply.head[..], expected[..]);
