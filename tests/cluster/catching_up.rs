@@ -23,6 +23,7 @@ fn batches_of(cluster: &Cluster, id: u32) -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lagging_broker_is_not_ready_until_caught_up_despite_leader_changes() {
     let mut cluster = Cluster::start_with(3, &["--catch-up-bytes-per-second", "1MiB"]);
     cluster

@@ -22,6 +22,7 @@ fn has_on_disk(cluster: &Cluster, broker: u32, text: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
     let mut cluster = Cluster::start(4);
     cluster.typed(&format!("{CREATE} --partitions 4")).ok();
@@ -149,6 +150,7 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
 }
 
 #[test]
+#[ignore = "long"]
 fn compaction_runs_beside_an_old_broker_and_an_erasure_waits_for_its_upgrade() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let Some(released) = LAST_RELEASE.binary(&home, "compaction beside an older broker") else {

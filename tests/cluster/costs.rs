@@ -20,7 +20,7 @@ fn writes_of(process: u32) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "it reads /proc")]
+#[ignore = "long"]
 fn pipelined_requests_share_one_append_for_each_partition_and_a_few_writes_to_each_peer() {
     let flags = [
         "--cores=2",

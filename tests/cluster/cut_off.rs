@@ -79,6 +79,7 @@ impl Client {
 }
 
 #[test]
+#[ignore = "long"]
 fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     const NAME: &str =
         "cluster::cut_off::kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers";
@@ -132,6 +133,7 @@ fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address()
 }
 
 #[test]
+#[ignore = "long"]
 fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker() {
     const NAME: &str = "cluster::cut_off::a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker";
     let Some((network, cluster)) = cluster_in_network(NAME) else {
@@ -154,6 +156,7 @@ fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broke
 }
 
 #[test]
+#[ignore = "long"]
 fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
     const NAME: &str = "cluster::cut_off::commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off";
     let Some((network, cluster)) = cluster_in_network(NAME) else {

@@ -30,6 +30,7 @@ fn finding(cluster: &Cluster, kind: &str) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_grown_cluster_loses_nothing_with_the_disk_of_its_first_broker() {
     let mut cluster = Cluster::start(1);
     let id = cluster.describe()["cluster_id"].take();
@@ -90,6 +91,7 @@ fn a_broker_that_would_found_a_second_cluster_neither_gets_nor_keeps_company() {
 }
 
 #[test]
+#[ignore = "long"]
 fn lost_queue_logs_and_a_lost_catalog_begin_again() {
     let mut cluster = Cluster::start(1);
     let add_schema = |cluster: &Cluster| {

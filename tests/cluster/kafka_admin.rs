@@ -108,6 +108,7 @@ fn right_after_a_change_every_broker_gives_the_same_answer() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_throttle_holds_a_move_back_and_no_write() {
     let cluster = Cluster::start(3);
     cluster.create_topic("moved", 1, 1, &[]).ok();

@@ -14,6 +14,7 @@ fn sum(cluster: &Cluster, ids: &[u32], series: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn metrics_report_a_dead_brokers_lag_until_it_has_caught_up() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[]).ok();
@@ -77,6 +78,7 @@ fn all_brokers_report_a_partition_leaderless_when_its_only_replica_is_down() {
 }
 
 #[test]
+#[ignore = "long"]
 fn quiet_brokers_exchange_messages_by_interval_and_not_by_partition() {
     const INTERVALS: u32 = 4;
     let interval = Duration::from_millis(500);

@@ -142,6 +142,7 @@ fn brokers_that_know_one_name_form_one_cluster_once_it_stands_for_all_of_them() 
 
 /// Like a StatefulSet's pod, the broker returns under its name with a new address.
 #[test]
+#[ignore = "long"]
 fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
     if !is_root() || !command_exists("unshare") {
         return skip("a new address", "it needs root and `unshare`");

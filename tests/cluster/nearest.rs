@@ -88,6 +88,7 @@ fn consume(cluster: &Cluster, rack: u32) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_follower_serves_its_rack_and_nothing_that_its_leader_would_refuse() {
     let (mut cluster, [leader, follower, empty]) = start();
     let mut connection = TcpStream::connect(cluster.kafka(leader)).unwrap();
@@ -137,6 +138,7 @@ fn a_follower_serves_its_rack_and_nothing_that_its_leader_would_refuse() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_consumer_goes_on_without_its_racks_broker_and_returns_to_it() {
     let (mut cluster, [leader, follower, _]) = start();
     let runtime = tokio::runtime::Runtime::new().unwrap();

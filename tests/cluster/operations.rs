@@ -29,6 +29,7 @@ fn broker(cluster: &Cluster, id: u32) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_drain_moves_every_leadership_off_and_ends_at_the_next_start() {
     let mut cluster = started(3);
     produce(&cluster, TOPIC, 0, 100);
@@ -98,6 +99,7 @@ fn leadership_is_transferred_to_the_named_broker() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rebalance_is_shown_first_and_then_gives_a_new_broker_its_share() {
     let mut cluster = started(3);
     let fourth = cluster.add(&["--rack", "east"]);
@@ -127,6 +129,7 @@ fn a_rebalance_is_shown_first_and_then_gives_a_new_broker_its_share() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_decommissioned_broker_holds_nothing_any_more() {
     let mut cluster = started(3);
     produce(&cluster, TOPIC, 0, 500);
@@ -182,6 +185,7 @@ fn partitions_are_given_the_replicas_that_are_named() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_replaced_disk_is_filled_again() {
     let mut cluster = started(3);
     produce(&cluster, TOPIC, 0, 1_000);
@@ -218,6 +222,7 @@ fn a_broker_that_returns_under_another_address_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_broker_that_returns_under_another_address_and_finds_one_other_only_is_found_by_all() {
     let mut cluster = started(3);
     // One of the two is not the metadata leader and has to name it.

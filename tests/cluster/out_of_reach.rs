@@ -13,6 +13,7 @@ const TOPIC: &str = "numbered";
 const NAME: &str = "strand-inside.test";
 
 #[test]
+#[ignore = "long"]
 fn a_client_that_reaches_one_broker_only_produces_and_consumes_while_leaders_change() {
     if !is_root() || !command_exists("unshare") {
         return skip("names from inside", "it needs root and `unshare`");

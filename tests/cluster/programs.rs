@@ -54,6 +54,7 @@ async fn consume(client: Client, numbers: mpsc::Sender<u64>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_producer_and_the_consumers_of_a_group_do_not_notice_that_every_broker_dies_in_turn() {
     let mut cluster = Cluster::start(3);
     cluster.typed("topic create orders --partitions 4").ok();

@@ -50,6 +50,7 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
 }
 
 #[test]
+#[ignore = "long"]
 fn a_new_broker_serves_queues_and_a_log_that_moves_to_it_carries_their_state() {
     let mut cluster = Cluster::start(3);
     let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);

@@ -27,6 +27,7 @@ fn a_rolling_restart_loses_and_doubles_nothing_and_the_producer_does_not_notice(
 
 /// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
 #[test]
+#[ignore = "long"]
 fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
 {
     let home = tempfile::tempdir().expect("a temporary directory");

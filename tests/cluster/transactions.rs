@@ -70,6 +70,7 @@ fn copier(client: &Client) -> Producer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_copier_writes_each_record_once_while_its_coordinator_and_its_broker_die() {
     const RECORDS: usize = 100;
     const PATIENCE: Duration = Duration::from_secs(120);

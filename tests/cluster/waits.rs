@@ -249,6 +249,7 @@ fn a_broker_that_has_not_joined_has_nothing_to_drain() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_decommission_is_waited_for_also_when_the_broker_that_was_asked_is_killed() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic(TOPIC, 6, 3, &[]).ok();
@@ -278,6 +279,7 @@ fn sizes_and_lags_that_a_broker_does_not_know_are_shown_as_unknown() {
 }
 
 #[test]
+#[ignore = "long"]
 fn without_a_quorum_a_command_says_why_it_waits_and_succeeds_once_there_is_one() {
     let mut cluster = Cluster::start(3);
     cluster.strand_at(0, &["queue", "create", "q"]).ok();

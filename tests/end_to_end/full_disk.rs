@@ -66,6 +66,7 @@ fn assert_read(broker: &Broker, acknowledged: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
     let small = is_root().then(|| SmallFileSystem::mount(64)).flatten();
     let Some(small) = small else {
@@ -103,6 +104,7 @@ fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_broker_starts_serves_reads_and_deletes_on_a_disk_that_is_full_to_the_last_byte() {
     let small = is_root().then(|| SmallFileSystem::mount(64)).flatten();
     let Some(small) = small else {

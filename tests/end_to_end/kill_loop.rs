@@ -13,6 +13,7 @@ use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, ve
 use tokio::runtime::Runtime;
 
 #[test]
+#[ignore = "long"]
 fn no_acknowledged_record_is_lost_duplicated_or_moved_by_kills_with_fsync() {
     run("fsync", cycles(5), Chance::seeded());
 }

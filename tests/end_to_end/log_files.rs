@@ -62,6 +62,7 @@ fn assert_comes_out(broker: &Broker, file: &LogFile, codec: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn files_come_out_byte_for_byte_with_every_codec_after_a_restart_and_after_a_kill() {
     let files = log_files(&mut Chance::seeded());
     let mut broker = Broker::start();

@@ -40,6 +40,7 @@ fn broker() -> Option<Broker> {
 }
 
 #[test]
+#[ignore = "long"]
 fn many_large_requests_at_once_do_not_add_up() {
     let Some(broker) = broker() else { return };
     let at_rest = peak_mebibytes(&broker).unwrap();

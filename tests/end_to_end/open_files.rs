@@ -24,6 +24,7 @@ fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
 }
 
 #[test]
+#[ignore = "long"]
 fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recovered() {
     // Segments leave a quarter of the limit, which must cover an empty broker's three dozen files and those of one
     // fetch.

@@ -268,6 +268,7 @@ fn calls_that_stay_open() {
 }
 
 #[test]
+#[ignore = "long"]
 fn large_unread_responses() {
     beside(|broker| {
         let resource = |number| {

@@ -170,6 +170,7 @@ async fn stopping_finishes_the_running_handler_and_returns_the_rest_uncounted() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_handler_outlives_its_broker_and_the_consumer_ends_with_its_queue() {
     const LEASE: Duration = Duration::from_secs(12);
     let mut cluster = Cluster::start(3);

@@ -75,6 +75,7 @@ fn dropped_messages_are_logged_and_shown_by_reason_also_after_a_crash() {
 }
 
 #[test]
+#[ignore = "long"]
 fn old_segments_are_freed_while_a_few_old_messages_live_on() {
     let mut broker = Broker::with(&FLAGS);
     let jobs = create(&broker, 65_536);

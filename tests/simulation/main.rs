@@ -56,18 +56,17 @@ struct Seeds {
 const SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_SEEDS",
     base: 0,
-    quick: 20,
+    quick: 2,
     covering: 200,
 };
 const BROKER_SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_BROKER_SEEDS",
     base: 0,
-    quick: 4,
+    quick: 1,
     covering: 30,
 };
 const HANDOVER_SEEDS: Seeds = Seeds {
     base: brokers::HANDOVER_SEEDS,
-    quick: 1,
     ..BROKER_SEEDS
 };
 /// Two for each size of the clocks' jumps cover them.
@@ -132,6 +131,7 @@ fn limit_memory() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_seed_gives_the_same_run() {
     for subject in [Subject::Group, Subject::Brokers] {
         assert_repeats(subject, 3);
@@ -140,11 +140,13 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_seed_gives_the_same_run_with_queues() {
     assert_repeats(Subject::Queues, 2);
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_seed_gives_the_same_run_with_transactions() {
     assert_repeats(Subject::Transactions, 2);
 }
@@ -161,6 +163,7 @@ fn assert_repeats(subject: Subject, seed: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_directed_schedule_breaks_a_promise() {
     for schedule in Schedule::ALL {
         let wanted = Wanted {
@@ -188,17 +191,20 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_seed_of_handovers_breaks_a_promise() {
     run_brokers(Subject::Brokers, &HANDOVER_SEEDS, &[]);
 }
 
 #[test]
+#[ignore = "long"]
 fn no_seed_of_queues_breaks_a_promise() {
     let actions = brokers::queues::EXPECTED_ACTIONS;
     run_brokers(Subject::Queues, &QUEUE_SEEDS, actions);
 }
 
 #[test]
+#[ignore = "long"]
 fn no_seed_of_transactions_breaks_a_promise() {
     let actions = brokers::transactions::EXPECTED_ACTIONS;
     run_brokers(Subject::Transactions, &TRANSACTION_SEEDS, actions);

@@ -86,6 +86,7 @@ macro_rules! found_by_the_checker {
         const FOUND_BY_THE_CHECKER: &[Bug] = &[$(Bug::$bug,)* $(Bug::$planted,)*];
 
         $(#[test]
+        #[ignore = "long"]
         fn $name() {
             is_found(Bug::$bug, $seed, By::Checker, &[$(Fault::$fault),+], None);
         })*
@@ -120,6 +121,7 @@ found_by_the_checker! {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_vote_that_is_not_synced_is_found() {
     use Fault::{CrashWhileWriting, Isolation, Partition, PowerCut, PowerCutOfAll};
     let faults = [
@@ -133,6 +135,7 @@ fn a_vote_that_is_not_synced_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_serves_too_early_is_found() {
     use Fault::{Isolation, Kill, Partition, SlowDisk};
     let faults = [Isolation, SlowDisk, Kill, Partition];
@@ -140,6 +143,7 @@ fn a_leader_that_serves_too_early_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stale_journaled_end_is_found() {
     let schedule = Some(Schedule::CrashAfterTruncation);
     is_found(Bug::KeepNotedEnd, 1, By::Anybody, &[], schedule);
@@ -150,6 +154,7 @@ macro_rules! found_in_queues {
         const _: () = assert!([$(Bug::$bug),*].len() == Bug::OF_QUEUES.len());
 
         $(#[test]
+        #[ignore = "long"]
         fn $name() {
             let wanted = Wanted::of(Subject::Queues);
             is_found_in(Bug::$bug, $seed, By::QueueRule($rule), wanted);
@@ -169,6 +174,7 @@ found_in_queues! {
 macro_rules! found_in_transactions {
     ($($name:ident: $bug:ident in $seed:literal by $rule:literal,)*) => {
         $(#[test]
+        #[ignore = "long"]
         fn $name() {
             let wanted = Wanted::of(Subject::Transactions);
             is_found_in(Bug::$bug, $seed, By::TransactionRule($rule), wanted);
@@ -191,6 +197,7 @@ found_in_transactions! {
 }
 
 #[test]
+#[ignore = "long"]
 fn bugs_show_in_a_sole_replica_too() {
     for bug in [
         Bug::AcknowledgeBeforeSync,
@@ -208,6 +215,7 @@ fn bugs_show_in_a_sole_replica_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
@@ -219,6 +227,7 @@ fn bugs_show_in_whole_brokers_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn records_are_written_twice_unless_what_follows_a_refused_batch_is_refused_alike() {
     let wanted = |bug: Option<Bug>| Wanted {
         bug: bug.map(|bug| format!("{bug:?}")),

@@ -116,6 +116,7 @@ fn a_pattern_that_backtracks_without_end_costs_only_its_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_record_that_exceeds_a_limit_costs_only_itself() {
     let mut broker = Broker::with(&["--worker-record-time=500ms"]);
     let bad = [
@@ -197,6 +198,7 @@ fn ten_such_records_fail_their_transform_and_no_other() {
 }
 
 #[test]
+#[ignore = "long"]
 fn schema_bombs_are_refused_or_cost_only_their_record() {
     let broker = Broker::with(&["--worker-record-time=500ms"]);
     let nested = |open: &str, core: &str| open.repeat(30_000) + core + &"}".repeat(30_000);

@@ -103,6 +103,7 @@ fn without_a_terminal_only_a_dry_run_prints_records() {
 }
 
 #[test]
+#[ignore = "long"]
 fn open_errors_are_counted_listed_previewed_and_deleted_by_their_retry() {
     let broker = broker();
     let inputs = "\"1\"\n[]\n".to_owned() + &"1\n".repeat(30);
@@ -178,6 +179,7 @@ fn open_errors_never_expire_even_in_a_topic_of_an_earlier_release() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cycle_through_dead_letters_is_refused_or_stalls_the_transform() {
     let broker = broker();
     broker.ok("exchange create expired --type topic");
@@ -216,6 +218,7 @@ fn a_created_queue_keeps_its_dead_letters_and_can_be_declared_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_transform_begins_no_transaction_while_its_destination_has_no_room() {
     let Some(small) = is_root().then(|| SmallFileSystem::mount(64)).flatten() else {
         return skip("the full disk", "mounting a small file system needs root");

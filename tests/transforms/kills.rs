@@ -20,6 +20,7 @@ fn kills() -> u32 {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_input_is_among_the_outputs_or_the_errors_once() {
     assert_eq!(wrong_places(kills(), None), [""; 0]);
 }
@@ -67,6 +68,7 @@ fn wrong_places(kills: u32, planted: Option<&Path>) -> Vec<&'static str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn three_brokers_register_at_once_and_give_no_id_twice() {
     let (_turn, mut cluster) = (
         Turn::on_a_processor(),

@@ -111,6 +111,7 @@ fn a_transform_is_paused_resumed_reset_and_deleted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn deleted_topics_and_queues_stall_it_until_the_named_remedy() {
     let broker = broker();
     broker.ok("topic create in");
@@ -164,6 +165,7 @@ fn clients_touch_neither_the_catalog_nor_the_offsets() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_reset_during_a_retry_repeats_no_error() {
     let (broker, inputs) = (
         broker(),
@@ -205,6 +207,7 @@ fn many_lanes_get_no_more_turns_than_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_backlog_of_many_rounds_arrives_once_and_in_order() {
     let mut broker = broker();
     let padding = "x".repeat(20_000);

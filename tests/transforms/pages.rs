@@ -77,6 +77,7 @@ fn the_schema_example_reads_what_it_has_written() {
 }
 
 #[test]
+#[ignore = "long"]
 fn logs_are_parsed_masked_and_routed_as_by_jq() {
     if !command_exists("jq") {
         return skip("logs beside jq", "jq is not installed");

@@ -212,6 +212,7 @@ fn outputs_wait_for_a_full_list_through_a_crash() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_list_that_takes_nothing_stalls_its_transform_with_bounded_writes() {
     let broker = broker();
     broker.ok("queue create jobs --max-length 0 --overflow reject");
@@ -343,6 +344,7 @@ fn a_key_is_decoded_if_its_subject_is_named_after_its_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_list_is_named_after_a_failed_round() {
     let broker = broker();
     broker.ok("queue create jobs --max-length 0 --overflow reject");

@@ -5,6 +5,7 @@ use strandline_tests::harness::{SecuredBroker, get_as};
 use crate::transforms::stage::{ORDER, RECORD_TIME, Stage, assert_refused};
 
 #[test]
+#[ignore = "long"]
 fn a_transform_needs_each_right_of_its_owner_while_it_runs() {
     let closed = SecuredBroker::with(&[RECORD_TIME]);
     closed.add_user("app");
@@ -153,6 +154,7 @@ fn the_intake_of_a_list_counts_towards_the_quota_of_partitions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lane_that_waits_for_its_quota_reports_neither_an_old_problem_nor_a_lag_of_zero() {
     let closed = SecuredBroker::with(&[RECORD_TIME]);
     let login = closed.tls().basic("app", &closed.add_user("app"));

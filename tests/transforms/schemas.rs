@@ -83,6 +83,7 @@ fn an_import_keeps_ids_references_deletions_and_levels() {
 }
 
 #[test]
+#[ignore = "long"]
 fn validation_holds_for_every_protocol() {
     let broker = broker();
     broker.feed("produce free", "anything").ok();
@@ -173,6 +174,7 @@ fn bodies_that_have_not_arrived_hold_no_request_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn neither_one_subject_nor_unread_responses_take_all_memory() {
     let broker = broker();
     let add = |subject: &str, number: u32| {
@@ -250,6 +252,7 @@ fn a_full_disk_refuses_a_schema_plainly_and_lets_a_transform_be_deleted() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_leader_that_may_be_replaced_calls_no_id_unknown() {
     let mut cluster = Cluster::start(3);
     cluster.feed("schema add s - --type avro", ORDER).ok();

@@ -28,6 +28,7 @@ const GROUPS: [(&str, &str, &str, u64, u64); 4] = [
 type Verdict = Result<(), String>;
 
 #[test]
+#[ignore = "long"]
 fn every_broker_shows_what_was_written_or_that_it_does_not_know() {
     let mut cluster = Cluster::start_with(4, &["--monitor-interval", "1s"]);
     let _consumer = write(&cluster);

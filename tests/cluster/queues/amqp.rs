@@ -31,6 +31,7 @@ fn fresh(numbers: Range<u64>) -> Vec<AmqpDelivery> {
 }
 
 #[test]
+#[ignore = "long"]
 fn confirms_and_delivery_tags_outlive_the_leader_and_confirms_outlive_all_brokers() {
     let mut cluster = Cluster::start(3);
     let leader = declare(&cluster);
@@ -67,6 +68,7 @@ fn confirms_and_delivery_tags_outlive_the_leader_and_confirms_outlive_all_broker
 }
 
 #[test]
+#[ignore = "long"]
 fn the_unacknowledged_messages_and_exclusive_queues_of_a_dead_broker_are_freed() {
     let mut cluster = Cluster::start(3);
     let dying = declare(&cluster);

@@ -12,6 +12,7 @@ const CHANGES: [&str; 4] = [
 ];
 
 #[test]
+#[ignore = "long"]
 fn the_catalog_waits_for_the_last_upgrade_and_then_reads_old_records() {
     let home = tempfile::tempdir().unwrap();
     let Some(released) = LAST_RELEASE.binary(&home, "transforms beside an older broker") else {

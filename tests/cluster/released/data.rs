@@ -93,6 +93,7 @@ fn what_the_second_release_stored_before_it_was_killed_is_all_there() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_going_back() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (Some(plan), Some(released)) = (

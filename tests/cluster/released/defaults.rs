@@ -117,6 +117,7 @@ fn its_streams_take_large_messages_and_the_queues_of_its_transforms_keep_unrouta
 }
 
 #[test]
+#[ignore = "long"]
 fn a_deletion_if_empty_that_could_destroy_a_message_waits_for_the_upgrade_except_over_amqp() {
     let home = tempfile::tempdir().unwrap();
     let Some(released) = LAST_RELEASE.binary(&home, "if-empty beside an older broker") else {

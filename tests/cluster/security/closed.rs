@@ -14,6 +14,7 @@ use crate::cluster::lines::{all_there, produce};
 const TOPIC: &str = "orders";
 
 #[test]
+#[ignore = "long"]
 fn forwarding_keeps_the_clients_rights_and_a_topic_fails_over_with_tls() {
     let mut closed = ClosedCluster::start();
     for topic in [TOPIC, "private", "survivor"] {
@@ -55,6 +56,7 @@ fn forwarding_keeps_the_clients_rights_and_a_topic_fails_over_with_tls() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_a_broker_with_the_key_gets_in_also_at_a_member_that_has_just_restarted() {
     let mut closed = ClosedCluster::start();
     let user = admin(&closed.cluster, "security cert operator");

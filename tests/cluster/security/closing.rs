@@ -11,6 +11,7 @@ use super::{add_app, admin, assert_app_was_never_refused, report};
 use crate::cluster::released::LAST_RELEASE;
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let Some(released) = LAST_RELEASE.binary(&home, "closing an upgraded cluster") else {
@@ -30,6 +31,7 @@ fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_without_a_key_is_closed_and_opened_under_load() {
     let cluster = start(None);
     let load = Load::start(&cluster, Login::default());

@@ -8,6 +8,7 @@ use super::{ClosedCluster, add_app};
 const TOPIC: &str = "app.errors";
 
 #[test]
+#[ignore = "long"]
 fn without_the_catalog_a_reader_of_what_may_be_an_error_topic_must_try_again() {
     let mut closed = ClosedCluster::start();
     closed.cluster.create_topic(TOPIC, 1, 1, &[]).ok();

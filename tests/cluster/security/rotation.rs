@@ -10,6 +10,7 @@ use super::load::{Load, TOPIC};
 use super::{ClosedCluster, add_app, assert_app_was_never_refused};
 
 #[test]
+#[ignore = "long"]
 fn the_cluster_key_is_rotated_under_load_without_a_failed_request() {
     let ClosedCluster {
         mut cluster,

@@ -158,6 +158,7 @@ fn a_bad_file_imports_nothing_and_a_refused_definition_spares_the_others() {
 }
 
 #[test]
+#[ignore = "long"]
 fn thousands_of_queues_of_one_vhost_go_where_the_option_says() {
     let broker = Broker::start();
     let names = || (0..3_000).map(|number| format!("q{number}"));

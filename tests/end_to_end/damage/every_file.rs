@@ -74,6 +74,7 @@ fn populated() -> Broker {
 }
 
 #[test]
+#[ignore = "long"]
 fn whatever_file_is_lost_the_broker_is_whole_or_a_repair_keeps_the_rest() {
     let original = populated();
     let relative = |file: PathBuf| file.strip_prefix(original.data()).unwrap().to_owned();

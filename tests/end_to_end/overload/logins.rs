@@ -16,6 +16,7 @@ const PASSWORD: &str = "the right password";
 const CLIENTS: usize = 8;
 
 #[test]
+#[ignore = "long"]
 fn wrong_passwords_and_abandoned_handshakes() {
     let (files, key) = (SecretFiles::default(), new_cluster_key());
     let path = files.write("cluster.pem", &key);

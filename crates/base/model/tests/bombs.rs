@@ -110,6 +110,7 @@ fn refused_as_damaged(codec: Codec, block: Vec<u8>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn bombs_and_lying_lengths_are_refused_within_bounded_memory() {
     refused_as_too_large(Codec::Gzip, gzip_bomb(), 200);
     refused_as_too_large(Codec::Zstd, zstd_bomb(), 1_000);

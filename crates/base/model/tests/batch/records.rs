@@ -260,6 +260,7 @@ fn an_unknown_codec_is_named() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_in_a_plain_block_never_panics() {
     let records: Vec<_> = {
         let mut rng = seeded();

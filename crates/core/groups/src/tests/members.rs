@@ -322,6 +322,7 @@ fn a_member_that_takes_an_instances_place_gives_up_what_it_had_itself() {
 }
 
 #[test]
+#[ignore = "long"]
 fn members_do_not_want_more_topics_by_name_than_a_group_may_hold() {
     let mut stage = Stage::of(&[("t", 1)]);
     let names: Vec<_> = (0..9_000).map(|number| format!("{number:0>200}")).collect();

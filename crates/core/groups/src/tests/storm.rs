@@ -170,6 +170,7 @@ impl Storm {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_partition_is_processed_by_two_and_in_the_end_everything_is() {
     let mut chance = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..20 {

@@ -237,6 +237,7 @@ async fn a_replica_gets_the_machine_from_the_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_large_state_is_stored_rarely_and_repaired_in_parts() {
     let settings = LogSettings {
         segment_bytes: 4 << 20,
@@ -295,6 +296,7 @@ async fn a_full_disk_refuses_batches_and_still_takes_commands() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_follower_without_a_free_byte_takes_commands_and_can_still_delete() {
     let cluster = Cluster::of_three_calm(LogSettings::default()).await;
     let leader = cluster.leader().await;

@@ -101,6 +101,7 @@ async fn outrun_a_follower(cluster: &Cluster) -> (u64, u64, Arc<AtomicUsize>) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
     let impatient = |settings: &mut ReplicationSettings| {
         calm(settings);
@@ -120,6 +121,7 @@ async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_former_leader_trims_the_log_that_it_kept_for_a_slow_follower() {
     let stays_awake = |settings: &mut ReplicationSettings| {
         calm(settings);

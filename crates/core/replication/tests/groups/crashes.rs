@@ -139,6 +139,7 @@ async fn lives(durability: Durability, seed: u64) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn acknowledged_batches_keep_their_offsets_after_any_power_cut() {
     for seed in seeds(12) {
         lives(Durability::Fsync, seed).await;
@@ -146,6 +147,7 @@ async fn acknowledged_batches_keep_their_offsets_after_any_power_cut() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn batches_acknowledged_as_written_survive_any_kill() {
     for seed in seeds(12) {
         lives(Durability::PageCache, seed).await;

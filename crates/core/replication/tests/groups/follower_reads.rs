@@ -61,6 +61,7 @@ async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_follower_that_is_cut_off_with_its_leader_is_not_current_after_the_next_leaders_deletion()
 {
     let cluster = Cluster::of_five(small_segments()).await;

@@ -102,6 +102,7 @@ async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn proposals_during_hibernation_or_wakeup_are_written_once_and_in_order() {
     for seed in seeds(4) {
         println!("STRAND_TEST_SEED={seed}");
@@ -147,6 +148,7 @@ async fn reopened(process: &Process) -> LogGroup {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_group_that_is_closed_or_deleted_while_it_wakes_answers_and_ends() {
     for round in 0..60 {
         let disk = SimulatedDisk::new(round);

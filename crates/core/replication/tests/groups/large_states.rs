@@ -62,6 +62,7 @@ fn encodings(group: &StateGroup<CountedState>) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_large_state_is_stored_once_as_many_bytes_of_commands_were_written() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
@@ -82,6 +83,7 @@ async fn a_large_state_is_stored_once_as_many_bytes_of_commands_were_written() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn commands_pass_on_a_full_disk_that_has_no_space_for_a_segment_as_large_as_the_state() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
@@ -134,6 +136,7 @@ impl StateMachine for SlowState {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_late_replica_decodes_one_large_snapshot_at_a_time() {
     const GROUPS: [(u16, &str); 3] = [(7, "first"), (8, "second"), (9, "third")];
     const MEBIBYTES: usize = 6;

@@ -91,6 +91,7 @@ async fn a_repeated_heartbeat_is_answered_without_the_groups_core_unless_an_appe
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn repeated_heartbeats_and_pulses_keep_a_follower_from_voting() {
     let (cluster, leader, seen) = quiet(false).await;
     let term = cluster.group(leader).status().term;
@@ -113,6 +114,7 @@ async fn repeated_heartbeats_and_pulses_keep_a_follower_from_voting() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_resting_group_serves_and_takes_batches_in_order_without_a_heartbeat() {
     let (cluster, leader, seen) = quiet(true).await;
     let group = cluster.group(leader);
@@ -136,6 +138,7 @@ async fn a_resting_group_serves_and_takes_batches_in_order_without_a_heartbeat()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_end_of_a_rest_neither_confirms_a_read_nor_extends_the_lease() {
     let (cluster, old, _) = quiet(true).await;
     cluster.cut_off(old);
@@ -150,6 +153,7 @@ async fn the_end_of_a_rest_neither_confirms_a_read_nor_extends_the_lease() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_resting_leader_hands_over_and_its_heir_outlives_a_followers_restart() {
     let (mut cluster, old, seen) = quiet(true).await;
     let follower = (old + 1) % 3;

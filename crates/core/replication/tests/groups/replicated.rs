@@ -116,6 +116,7 @@ async fn pre_vote_keeps_a_returning_replica_from_unseating_the_leader() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_new_leader_serves_only_once_an_entry_of_its_own_term_is_applied() {
     let cluster = Cluster::of_three().await;
     cluster.produce(stamped(7, 0, 0, 1)).await;

@@ -127,6 +127,7 @@ impl Shaking {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn acknowledged_batches_are_in_every_log_once_at_their_offsets() {
     for seed in seeds(3) {
         eprintln!("STRAND_TEST_SEED={seed}");

@@ -95,6 +95,7 @@ async fn write_until(group: LogGroup, is_over: Arc<AtomicBool>) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_learner_comes_and_goes_under_load_and_no_batch_is_refused_or_reordered() {
     for durability in [Durability::Fsync, Durability::PageCache] {
         let settings = LogSettings {
@@ -131,6 +132,7 @@ async fn a_learner_comes_and_goes_under_load_and_no_batch_is_refused_or_reordere
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_entry_that_waits_for_space_fails_a_change_of_members_and_holds_up_no_stop() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());

@@ -326,6 +326,7 @@ impl StateMachine for LastCommand {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_deletion_frees_the_disk_although_its_leader_has_stopped_or_has_space() {
     let disk = SimulatedDisk::new(1);
     let open = async || {

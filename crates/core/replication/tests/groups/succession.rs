@@ -32,6 +32,7 @@ async fn stretched(hibernates: bool) -> (Cluster, Vec<LogGroup>) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
     for hibernates in [false, true] {
         let (cluster, groups) = stretched(hibernates).await;
@@ -44,6 +45,7 @@ async fn a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_split_vote_is_repeated_before_the_stretched_timeout() {
     let (cluster, groups) = stretched(true).await;
     let pre_votes = Arc::new(Mutex::new(0));

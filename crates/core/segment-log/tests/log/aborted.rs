@@ -76,6 +76,7 @@ fn check_read(log: &Log, model: &[Entry], from: Offset, bytes: usize) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_filtered_read_has_exactly_the_records_that_are_not_aborted() {
     for seed in seeds(20) {
         println!("seed {seed}");

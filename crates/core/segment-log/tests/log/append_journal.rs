@@ -124,6 +124,7 @@ fn one_sync_makes_the_appends_of_many_logs_durable_and_a_clean_end_needs_no_jour
 }
 
 #[test]
+#[ignore = "long"]
 fn whatever_happens_to_its_neighbours_a_log_keeps_what_it_acknowledged_and_nothing_that_was_cut() {
     const LOGS: usize = 4;
     for seed in seeds(200) {

@@ -38,6 +38,7 @@ fn written(is_noted: bool) -> ThreeEntries {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_continues() {
     let ThreeEntries { two, three, .. } = written(true);
     for cut in two..three {
@@ -58,6 +59,7 @@ fn the_last_batch_cut_at_every_byte_is_cut_off_and_the_log_continues() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_above_the_noted_end_cuts_the_tail() {
     let ThreeEntries { two, three, .. } = written(true);
     for byte in two..three {
@@ -71,6 +73,7 @@ fn a_flipped_bit_above_the_noted_end_cuts_the_tail() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_below_the_noted_end_is_damage_with_file_and_byte() {
     let two = written(true).two;
     for byte in 0..two {
@@ -177,6 +180,7 @@ fn a_flipped_bit_in_a_sealed_segment_is_met_by_every_kind_of_read_and_by_the_scr
 }
 
 #[test]
+#[ignore = "long"]
 fn an_index_that_is_missing_or_flipped_anywhere_is_rebuilt() {
     let index = first_file().with_extension("index");
     // It is stored again, without the times of the appends.

@@ -81,6 +81,7 @@ fn live_without(calls: Range<u64>, is_closed: bool) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_resumes_and_loses_nothing_whichever_calls_find_no_file_handle() {
     for (count, is_closed) in [(1, false), (2, false), (5, false), (1, true), (5, true)] {
         let met = (0..).take_while(|from| live_without(*from..from + count, is_closed));

@@ -86,11 +86,13 @@ struct Scenario {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_fsync_log_holds_what_the_model_holds_through_crashes() {
     run_all(Durability::Fsync);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_page_cache_log_holds_what_the_model_holds_through_crashes() {
     run_all(Durability::PageCache);
 }

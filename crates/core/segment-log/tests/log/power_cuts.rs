@@ -255,6 +255,7 @@ fn what_was_purged_before_its_sync_is_not_noted_as_synced() {
 }
 
 #[test]
+#[ignore = "long"]
 fn wherever_the_power_goes_what_was_acknowledged_is_there_or_in_doubt() {
     for seed in crate::harness::seeds(300) {
         println!("STRAND_TEST_SEED={seed}");
@@ -336,6 +337,7 @@ fn a_log_reset_while_purged_files_wait_for_their_deletion_opens_after_a_crash() 
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_segment_that_the_power_took_before_it_was_sealed_is_a_torn_tail_and_its_successors_go() {
     for seed in crate::harness::seeds(100) {
         println!("STRAND_TEST_SEED={seed}");

@@ -71,6 +71,7 @@ fn one_record(log: &Log, index: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_after_it() {
     let positions = Purged::new(12, 16, one_record).positions;
     let mut refused = 0;

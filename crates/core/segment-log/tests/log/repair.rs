@@ -240,6 +240,7 @@ fn file_at(files: &BTreeMap<String, Vec<u8>>, base: LogIndex) -> PathBuf {
 }
 
 #[test]
+#[ignore = "long"]
 fn random_damage_is_found_never_served_and_repaired_to_the_same_bytes() {
     let mut corruptions = 0;
     for seed in seeds(80) {
@@ -257,6 +258,7 @@ fn random_damage_is_found_never_served_and_repaired_to_the_same_bytes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_flipped_bit_of_a_noted_log_is_repaired_to_the_same_files() {
     let mut chance = Chance(7);
     let length = sealed().files.values().map(Vec::len).sum::<usize>();

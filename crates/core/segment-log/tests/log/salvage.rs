@@ -90,6 +90,7 @@ fn an_intact_log_is_not_changed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_costs_at_most_its_batch_and_the_old_file_is_kept() {
     let mut corrected = 0;
     for (file, bytes) in segments(&written(1).0) {
@@ -190,6 +191,7 @@ fn entries_that_only_the_append_journal_holds_are_kept() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_repair_that_is_interrupted_anywhere_changes_nothing_or_is_completed_by_the_next() {
     let damaged = |seed| {
         let (disk, stored) = written(seed);

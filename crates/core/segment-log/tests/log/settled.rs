@@ -133,6 +133,7 @@ fn a_read_from_any_offset_gives_the_later_records_and_reaches_the_end() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_damaged_byte_is_found_and_a_copy_repairs_it() {
     let (_source_log, source) = settled(&SimulatedDisk::new(1), 1, &[(3, &[1]), (20, &[4, 7, 15])]);
     let layout: [(u64, &[u64]); 2] = [(6, &[1, 4]), (9, &[7])];

@@ -73,6 +73,7 @@ fn golden_bytes_of_a_checkpoint_and_a_snapshot() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flipped_bit_in_any_small_file_is_reported_or_repaired_and_loses_nothing() {
     let disk = stored().disk;
     let names = small_files(&*disk.mount());

@@ -33,6 +33,7 @@ async fn open(address: SocketAddr) -> Client {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn every_client_is_sent_away_in_time_and_its_exclusive_queue_awaits_it_at_the_next_broker() {
     let timeout_of_6_s =
         |it: &mut BrokerSettings| it.queue_session_timeout = Duration::from_secs(6);

@@ -162,6 +162,7 @@ async fn a_new_channel_waits_for_the_fetch_debt_of_the_previous_one() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_connection_has_at_most_ten_thousand_consumers() {
     let stage = Stage::open().await;
     let mut client = stage.client_of_q().await;

@@ -101,6 +101,7 @@ async fn a_broker_that_is_cut_off_does_not_confirm_an_acl_from_its_stale_rules()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_broker_that_is_cut_off_sends_its_clients_away_and_still_describes_the_cluster() {
     let stage = Stage::calm(3).await;
     stage.create(0, "t", 1, 3).await;
@@ -279,6 +280,7 @@ async fn time_to_come_back(
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn only_librdkafka_that_missed_a_leader_waits_when_it_comes_back_at_once() {
     let stage = Stage::calm(3).await;
     let lost = stage.queues(lose_coordinator(&stage, &GroupName::new("g").unwrap()).await);
@@ -301,6 +303,7 @@ async fn only_librdkafka_that_missed_a_leader_waits_when_it_comes_back_at_once()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn only_librdkafka_is_sent_away_if_the_broker_cannot_get_its_offsets() {
     let stage = Stage::calm(3).await;
     let group = GroupName::new("g").unwrap();

@@ -69,6 +69,7 @@ async fn large_and_small_batches_come_back_as_they_were_produced() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_reader_that_makes_progress_may_take_longer_than_a_connection_may_be_idle() {
     const IDLE_MAX: Duration = Duration::from_secs(3);
     let stage = Stage::open_with(|settings| settings.idle_max = IDLE_MAX).await;

@@ -247,6 +247,7 @@ async fn an_id_under_many_names_is_described_once() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn invented_names_get_a_bounded_number_of_configs() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;

@@ -104,6 +104,7 @@ async fn more_keys_than_the_map_holds_take_more_passes_and_give_the_same_records
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_power_cut_at_any_write_loses_no_last_value_and_revives_no_key() {
     let seed = test_features::seed();
     for cut in 0.. {

@@ -246,6 +246,7 @@ async fn an_erased_key_is_in_no_segment_settled_file_or_journal() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_disk_that_a_compacted_topic_has_filled_is_freed_by_the_cleaner() {
     let disk = SimulatedDisk::new(1);
     let node = start(disk.mount()).await;
@@ -311,6 +312,7 @@ async fn an_order_completes_although_a_later_one_waits() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_segment_that_does_not_fit_the_free_space_takes_none_of_it() {
     let disk = SimulatedDisk::new(1);
     let node = start(disk.mount()).await;

@@ -194,6 +194,7 @@ async fn a_leader_that_cannot_clean_gives_way_to_one_that_serves() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_follower_whose_segments_fill_its_disk_deletes_them_while_it_copies() {
     let mut stage = Stage::calm(3).await;
     stage

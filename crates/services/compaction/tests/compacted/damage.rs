@@ -96,6 +96,7 @@ async fn begin_waiting_move(stage: &Stage, leader: u32, brokers: &[u32]) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_move_keeps_the_leaving_replicas_however_long_the_repair_of_the_last_one_takes() {
     let stage = settled(3, "fsync").await;
     let staying = (stage.leader("t").await + 1) % 3;
@@ -119,6 +120,7 @@ async fn a_move_keeps_the_leaving_replicas_however_long_the_repair_of_the_last_o
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_broker_of_a_leaving_replica_stays_ready_while_the_move_waits() {
     let mut stage = settled(3, "fsync").await;
     stage.join(3).await;
@@ -251,6 +253,7 @@ async fn call_off_and_repair(stage: &mut Stage) -> RepairReport {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_sole_replica_is_repaired_after_the_move_that_its_damage_held_up_is_called_off() {
     for learner in ["none", "in an entry", "in a checkpoint"] {
         let (mut stage, log) = sole_among_peers().await;

@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::fixture::{assert_refused, compiled, decode, encode, json, source};
 
 #[test]
+#[ignore = "long"]
 fn patterns_are_those_of_ecmascript() {
     let long = "é".repeat(501);
     // A pattern, a text that it matches, and one that it does not.

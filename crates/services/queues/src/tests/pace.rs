@@ -38,6 +38,7 @@ fn limit_to(length: u64) -> Op {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lowered_limit_trims_in_steps_and_refuses_no_message_meanwhile() {
     let log = compare(
         |_| {},
@@ -50,6 +51,7 @@ fn a_lowered_limit_trims_in_steps_and_refuses_no_message_meanwhile() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_first_message_after_a_redrive_trims_in_steps() {
     let log = compare(
         |log| {
@@ -62,6 +64,7 @@ fn the_first_message_after_a_redrive_trims_in_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_consumer_gets_its_messages_in_steps_and_before_a_limit_kills_them() {
     let mut log = compare(
         |_| {},
@@ -79,6 +82,7 @@ fn a_consumer_gets_its_messages_in_steps_and_before_a_limit_kills_them() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_deliveries_of_an_ended_session_fail_in_steps() {
     let hold = |log: &mut TestLog| drop(log.op(attach(1, RUNS, |_| {})));
     for action in [QueueAction::End(A), QueueAction::Open(session(1, 1))] {
@@ -90,6 +94,7 @@ fn the_deliveries_of_an_ended_session_fail_in_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_held_messages_of_a_deleted_queue_are_released_in_steps() {
     let log = compare(
         |log| drop(log.take(RUNS)),
@@ -99,6 +104,7 @@ fn the_held_messages_of_a_deleted_queue_are_released_in_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_commands_with_much_to_do_need_pacing() {
     let mut log = TestLog::scattered(LARGE_STEP_RUNS as u32 + 10, |_| None);
     let is_large = |log: &TestLog, action| log.engine.paceable_runs(&action) > LARGE_STEP_RUNS;

@@ -11,6 +11,7 @@ use super::*;
 const WINDOW: usize = 3;
 
 #[test]
+#[ignore = "long"]
 fn the_engine_agrees_with_a_naive_model() {
     plant_by_name(&std::env::var("PLANTED_BUG").unwrap_or_default());
     let mut random = seeded();

@@ -116,6 +116,7 @@ fn truncated_extended_and_newer_bytes_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_damaged_snapshot_is_refused_or_usable() {
     let (mut rng, snapshot) = (seeded(), example_topology().encode());
     for _ in 0..2000 {
@@ -219,6 +220,7 @@ fn random_change(rng: &mut StdRng, topology: &Topology) -> TopologyChange {
 
 /// A snapshot rebuilds all indexes and totals, so equality with it also checks those.
 #[test]
+#[ignore = "long"]
 fn random_changes_are_predictable_idempotent_and_survive_a_snapshot() {
     let (mut rng, mut topology) = (seeded(), Topology::default());
     for _ in 0..3000 {

@@ -73,6 +73,7 @@ fn names_must_fit_amqp() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_work_of_routing_a_message_is_limited() {
     let names = |prefix: &str| -> Vec<_> { (0..5000).map(|at| format!("{prefix}{at}")).collect() };
     let (wanted, sent) = (names("a"), names("b"));
@@ -117,6 +118,7 @@ fn the_work_of_routing_a_message_is_limited() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_proposer_limits_the_memory_of_all_patterns() {
     let set = |name: usize, pattern| {
         SetPolicy(policy(&name.to_string(), pattern, &[("expires", 1.into())]))

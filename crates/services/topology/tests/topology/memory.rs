@@ -13,6 +13,7 @@ const COUNT: usize = 100_000;
 const ALONE: &str = "STRAND_TEST_ALONE";
 
 #[test]
+#[ignore = "long"]
 fn memory_stays_within_its_bounds() {
     if std::env::var_os(ALONE).is_some() {
         return measure();

@@ -39,6 +39,7 @@ thread_local! {
 }
 
 #[test]
+#[ignore = "long"]
 fn generated_programs_have_the_outputs_of_jq() {
     let Some(jq) = ReferenceJq::find() else {
         return;

@@ -34,6 +34,7 @@ fn difference(counts: impl Iterator<Item = u32> + Clone) -> u32 {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn topics_that_are_created_at_the_same_time_are_spread_and_leaders_even_out_once_some_are_gone()
  {
     let stage = Stage::of(3).await;

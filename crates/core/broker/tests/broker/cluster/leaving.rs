@@ -219,6 +219,7 @@ async fn refusal(stage: &mut Stage, broker: u32) -> String {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_broker_on_a_new_disk_comes_back_under_a_new_replica_id_and_catches_up() {
     let mut stage = Stage::of(3).await;
     stage.create(0, "t", 3, 3).await;

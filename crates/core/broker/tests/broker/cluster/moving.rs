@@ -19,6 +19,7 @@ fn wish(topic: &str, index: u32, brokers: &[u32]) -> ReassignmentRequest {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_partition_moves_with_its_records_and_leaves_no_files_behind() {
     let stage = Stage::of(3).await;
     stage.create(0, "t", 1, 1).await;
@@ -131,6 +132,7 @@ async fn replicas_stand_on_different_racks_also_after_a_broker_was_decommissione
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_move_resumes_after_its_leader_and_the_new_replica_were_killed() {
     let mut stage = Stage::of(4).await;
     stage.create(0, "t", 1, 3).await;

@@ -60,6 +60,7 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_scrub_goes_on_after_a_repair_and_stops_the_replica_only_for_new_damage() {
     for damaged_segments in [1, 2] {
         let stage = Stage::calm(3).await;

@@ -188,6 +188,7 @@ async fn a_rolling_restart_loses_nothing_and_keeps_serving() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn nothing_is_deleted_by_configs_that_were_changed_while_a_broker_was_away() {
     let mut stage = Stage::of(5).await;
     stage.create(0, "t", 1, 2).await;

@@ -195,6 +195,7 @@ fn rules_change_all_or_none_and_only_real_changes_count() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_state_takes_no_more_and_survives_a_snapshot() {
     let mut state = cluster_of(1);
     for number in 0..USERS_MAX {

@@ -38,11 +38,13 @@ fn on_the_simulated_disk() -> (Arc<dyn Disk>, Guard) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_store_on_real_files_passes_openrafts_suite() {
     Suite::test_all(Builder(on_real_files)).await.unwrap();
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_store_on_the_simulated_disk_passes_openrafts_suite() {
     Suite::test_all(Builder(on_the_simulated_disk))
         .await

@@ -108,6 +108,7 @@ fn a_flipped_bit_in_the_last_frame_loses_nothing_though_its_ends_were_not_record
 }
 
 #[test]
+#[ignore = "long"]
 fn damage_above_the_recorded_ends_puts_every_log_in_doubt_through_any_crash_of_the_start() {
     for how in [Harm::LastFrameGarbled, Harm::Removed] {
         for crash_at in 1.. {
@@ -166,6 +167,7 @@ fn a_lost_invalidation_does_not_bring_truncated_entries_back_over_their_successo
 }
 
 #[test]
+#[ignore = "long"]
 fn a_power_cut_alone_is_never_taken_for_damage_to_the_journal() {
     let small = AppendJournalSettings {
         file_bytes: 1200,

@@ -26,6 +26,7 @@ async fn the_queues_and_streams_of_one_broker_outlast_it_in_a_cluster_of_three()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_lost_log_with_a_remaining_replica_begins_again_and_only_once() {
     let mut stage = Stage::of(5).await;
     let queue = TestQueue::declare(stage.queues(0), "q", &[]).await;

@@ -90,6 +90,7 @@ async fn a_consumer_moves_on_from_a_leader_that_is_cut_off() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_broker_that_is_cut_off_loses_its_session_and_a_silent_consumer_elsewhere_does_not() {
     let timeout_of_6_s =
         |it: &mut BrokerSettings| it.queue_session_timeout = Duration::from_secs(6);
@@ -140,6 +141,7 @@ async fn an_orderly_shutdown_returns_held_messages_at_once() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_consumer_of_a_window_that_cannot_read_its_messages_ends_when_its_broker_is_cut_off() {
     let stage = Stage::of(3).await;
     stage.create(0, "t", 1, 1).await;

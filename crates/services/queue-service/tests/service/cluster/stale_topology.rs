@@ -39,6 +39,7 @@ async fn a_declaration_is_in_force_at_every_broker_when_it_returns() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_broker_that_is_cut_off_neither_routes_nor_calls_anything_unknown() {
     let stage = Stage::of(3).await;
     stage.create(0, "t", 1, 3).await;

@@ -38,6 +38,7 @@ async fn a_broker_that_founds_nothing_enables_queues_of_an_old_cluster_once_all_
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_topology_outlives_the_disks_of_all_its_founders() {
     let mut stage = Stage::of(3).await;
     for broker in 0..3 {

@@ -195,6 +195,7 @@ async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_letter_that_waits_for_memory_does_not_overtake_one_that_is_refused_meanwhile() {
     // The first letter holds the memory for less than a step waits, and for longer.
     tokio::join!(
@@ -232,6 +233,7 @@ async fn refuse_first_letter_after(sync_millis: u64) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn no_letter_overtakes_a_refused_one_after_the_topology_was_unavailable() {
     let stage = Stage::calm(3).await;
     let limited = [

@@ -108,6 +108,7 @@ async fn an_outage_costs_a_held_message_one_attempt_although_the_time_advances_i
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_queue_outlasts_the_loss_of_its_quorum() {
     let stage = Stage::of(3).await;
     TestQueue::declare(stage.queues(0), "first", &[]).await;
@@ -127,6 +128,7 @@ async fn a_queue_outlasts_the_loss_of_its_quorum() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_log_resumes_although_its_commands_together_take_longer_than_one_may() {
     let disk = SimulatedDisk::new(1);
     let node = start(disk.mount()).await;

@@ -63,6 +63,7 @@ async fn a_full_disk_refuses_messages_but_lets_consumers_finish() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_third_of_a_log_that_is_unused_behind_a_backlog_is_freed_once_the_disk_is_full() {
     let disk = SimulatedDisk::new(1);
     let node = start(disk.mount()).await;

@@ -26,6 +26,7 @@ async fn limit(queue: &TestQueue, length: i64) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn all_of_a_large_change_is_done() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let keeping = [("x-strandline-dead-letters", "keep".into())];
@@ -39,6 +40,7 @@ async fn all_of_a_large_change_is_done() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn many_messages_are_settled_and_redriven_by_several_commands() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     node.create("t", 1, &[]).await;

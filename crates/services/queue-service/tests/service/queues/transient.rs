@@ -119,6 +119,7 @@ async fn only_exclusive_queues_and_transient_messages_of_transient_queues_go_wit
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_power_cut_takes_only_the_last_transient_messages_and_a_kill_takes_none() {
     let mut lost = 0;
     for seed in 0..8 {

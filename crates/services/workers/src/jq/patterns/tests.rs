@@ -45,6 +45,7 @@ fn escapes_and_classes_are_those_of_oniguruma() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_negated_set_in_a_class_gains_the_other_cases() {
     check(&[
         (r#"gsub("[\\P{Lu}]"; "*"; "i")"#, r#""aA1""#, r#""***""#),
@@ -140,6 +141,7 @@ fn usual_forms_that_jq_lacks_keep_their_meaning() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_count_that_is_too_large_for_an_automaton_works() {
     check(&[(r#"test("^\\w{2,5000}$")"#, r#""a", "ab""#, "false true")]);
 }

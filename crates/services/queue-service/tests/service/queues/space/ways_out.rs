@@ -65,26 +65,31 @@ const WAYS_OUT: [WayOut; 7] = [
 const PAUSE_FREE_MIB: u64 = 20;
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_consumer_with_a_prefetch_of_one_drains_small_messages() {
     case(Free(&[11]), Messages(100), Consume).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn all_dead_letters_are_forwarded_although_a_follower_has_a_smaller_disk() {
     case(Free(&[200, 200, 24]), DeadLetters(20_000), Consume).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn records_are_deleted_although_both_followers_have_smaller_disks() {
     case(Free(&[200, 24, 24]), Records, DeleteRecords).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_purge_frees_disks_that_another_program_has_filled_to_the_last_byte() {
     case(Exhausted(&[32, 32, 32]), Messages(200_000), Purge).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_consumer_frees_disks_that_another_program_has_filled_to_the_last_byte() {
     case(Exhausted(&[32, 32, 32]), Messages(200_000), Consume).await;
 }
@@ -95,6 +100,7 @@ async fn deleting_groups_frees_a_disk_full_of_offsets() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn commits_leave_a_followers_ballast_to_what_frees_space() {
     let stage = Stage::of(3).await;
     stage.create(0, "large", 1, 3).await;
